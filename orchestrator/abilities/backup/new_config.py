@@ -25,12 +25,12 @@ Table = dict[str, Any]
 
 
 def serves_on_both(saved: Table) -> bool:
-    """The layout of the lost pair."""
+    """Whether this configuration has the layout in which both nodes serve."""
     return "filesystem" in saved
 
 
 def addresses_of_clients(saved: Table) -> list[str]:
-    """Those of the lost pair, without their prefixes."""
+    """Return the addresses at which clients reached the lost pair, without their prefixes."""
     of_services = (one.get("address", "") for one in saved.get("service", {}).values())
     return [one.partition("/")[0] for one in (*saved.get("samba", {}).get("addresses", ()), *of_services) if one]
 
@@ -41,7 +41,8 @@ def further_mounts(saved: Table, first: str) -> list[str]:
 
 
 def merge_configs(new_text: str, saved: Table, first: str, sheet: BackupSection, time: str) -> str:
-    """`new_text`: as `init` writes it for blank servers. `first`: the file system of the backup that had the users."""
+    """Return the text of a cluster.toml that joins the new servers' settings with those of the backup. `new_text`: as
+    `init` writes it for blank servers. `first`: the file system of the backup that had the users."""
     new = tomllib.loads(new_text)
     kind, old_kind = ("filesystem" if serves_on_both(one) else "service" for one in (new, saved))
     old_place, (place,) = saved[old_kind][first], new[kind].values()
@@ -64,7 +65,8 @@ def merge_configs(new_text: str, saved: Table, first: str, sheet: BackupSection,
 
 
 def _moved(served: Table) -> Table:
-    """Without a path, a share has another folder in each layout."""
+    """Return a share or an export with an explicit path, and without its service or file system. Without a path, a
+    share has another folder in each layout."""
     return _without(served, "service", "filesystem") | {"path": served.get("path") or "."}
 
 

@@ -45,7 +45,7 @@ CALL_SECONDS = 900.0
 
 
 class NodeFailedError(StepFailedError):
-    """A call has failed. `failure` says why. `task`: replaces the advice that follows from it."""
+    """A call to a node has failed. `failure` says why. `task`: replaces the advice that follows from the failure."""
 
     def __init__(self, work: str, failure: Failure, task: str = "") -> None:
         found = explain_failure(BACKUP_FAILED, work, failure, ())
@@ -56,7 +56,8 @@ class NodeFailedError(StepFailedError):
 
 @frozen
 class KnownBackups:
-    """`copies`: the record of each node that has answered. `job`: one that runs, or else a restore that has failed."""
+    """What the nodes know about backups. `copies`: the record of each node that has answered. `job`: one that runs, or
+    else a restore that has failed."""
 
     record: BackupRecord
     copies: Mapping[str, BackupRecord]
@@ -76,7 +77,8 @@ class BackupNodes:
     section: BackupSection
 
     async def call(self, node: str, work: str, call: str, /, **more: object) -> Any:
-        """What that function of `on_node/calls.py` returns. `work` begins the message of the NodeFailedError."""
+        """Run a function of `on_node/calls.py` on a node, and return its result. `work` begins the message of the
+        NodeFailedError."""
         access = {"RESTIC_REPOSITORY": self.section.repository, "RESTIC_PASSWORD": self.section.password}
         request = {
             "call": call,
@@ -103,14 +105,14 @@ class BackupNodes:
         return answer["result"]
 
     async def start_job(self, node: str, kind: str, **more: object) -> dict[str, Any]:
-        """Returns its first state. Raises NodeFailedError."""
+        """Start a backup or a restore on a node, and return the job's first state. Raises NodeFailedError."""
         state: dict[str, Any] = await self.call(
             node, f"the {kind}", "start_job", kind=kind, loader=_source("loader"), **more
         )
         return state
 
     async def read(self, nodes: Iterable[str]) -> KnownBackups:
-        """Starts no process on a node."""
+        """Read the backup record and the job of each node. Starts no process on a node."""
 
         async def ask(node: str) -> str | None:
             return output_of(await self.transport.run(builtin_command(node, SHOW_BACKUPS, (), CommandEffect.READ, 20)))
@@ -143,13 +145,14 @@ class BackupNodes:
         return KnownBackups(record, copies, known.job)
 
     async def list_backups(self, node: str) -> dict[StoredBackup, dict[str, Any]]:
-        """Each with what a node needs to restore it, the oldest first. Raises NodeFailedError."""
+        """Return the complete backups, oldest first, each with what a node needs to restore it. Raises
+        NodeFailedError."""
         listed = await self.call(node, "the list of backups", "list_backups")
         return {StoredBackup(one["time"], one["cluster"], one["files"], one["bytes"]): one for one in listed}
 
 
 def schedule_of(section: BackupSection) -> BackupSchedule:
-    """What cluster.toml says."""
+    """Return the backup schedule that cluster.toml sets."""
     return BackupSchedule(section.minutes, section.trial_days, section.trial_percent)
 
 
@@ -160,12 +163,12 @@ def first_mount(config: Config) -> str:
 
 
 def has_ctdb_identity(config: Config) -> bool:
-    """The passwords and the SID are in ctdb's databases."""
+    """Whether the passwords and the SID are in ctdb's databases."""
     return bool(config.server_name) and not config.samba_service
 
 
 def nodes_with(config: Config, facts: ClusterFacts, *layers: str) -> list[str]:
-    """Those on which all these layers are Up."""
+    """Return the storage nodes on which all these layers are Up."""
     return [
         node for node in config.storage_nodes if all(facts.node(node).layer(one).state is Layer.UP for one in layers)
     ]

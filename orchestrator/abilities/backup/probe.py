@@ -46,7 +46,8 @@ async def _ask_backups(question: Question) -> Answer:
 
 
 async def _keep_schedule(question: Question, nodes: BackupNodes, known: KnownBackups) -> KnownBackups:
-    """Raises NodeFailedError if no node takes the record."""
+    """Give each node the newest record, and start a backup if one is due. Raises NodeFailedError if no node takes the
+    record."""
     from orchestrator.abilities.backup.start import serving_node, start_backup  # `status` must not wait for these
 
     config, facts, began = question.config, question.facts, anyio.current_time()

@@ -40,7 +40,8 @@ async def follow_job(nodes: BackupNodes, node: str, show: Callable[[Job], None])
 
 
 async def restore_backup(config: Config, nodes: BackupNodes, facts: ClusterFacts, show: Callable[[Job], None]) -> bool:
-    """False if that was done before. Raises RefusedError, ConfigError and StepFailedError."""
+    """Restore the backup that cluster.toml names, or follow the restore that runs. Return False if the backup was
+    restored before. Raises RefusedError, ConfigError and StepFailedError."""
     time = config.backup.restore
     homes = {name: nodes_with(config, facts, f"mount {name}") for name in config.mounts}
     if unmounted := [name for name, found in homes.items() if not found]:
@@ -67,7 +68,7 @@ async def _inspect(config: Config, nodes: BackupNodes, homes: dict[str, list[str
 
 
 async def _start(config: Config, nodes: BackupNodes, facts: ClusterFacts, targets: list[RestoreTarget]) -> str:
-    """Returns the node that restores."""
+    """Check that the restore may begin, start it, and return the node that restores."""
     time = config.backup.restore
     servers = (
         one for node in facts.nodes for one in node.layers if layer_id(one.name).kind in (*FILE_SERVER_LAYERS, "units")

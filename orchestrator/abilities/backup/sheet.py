@@ -34,7 +34,7 @@ HEADING = """\
 
 
 def render_sheet(config: Config, used_bytes: int | None) -> str:
-    """With the secrets. `used_bytes`: of the last backup."""
+    """Return the text of the sheet, with the secrets. `used_bytes`: of the last backup."""
     section = config.backup
     needs = {
         "/": "mount the repository's folder",
@@ -54,7 +54,7 @@ def render_sheet(config: Config, used_bytes: int | None) -> str:
 
 
 def lines_for_first_backup(config: Config, facts: ClusterFacts) -> list[str]:
-    """What `up` ends with, until the pair has a backup."""
+    """Return the lines that `up` prints last until the pair has a backup."""
     if not config.backup.repository or config.backup.restore or "backup" in last_successes(facts):
         return []
     by_itself = config.supervise.on_nodes and config.backup.at
@@ -70,7 +70,7 @@ def lines_for_first_backup(config: Config, facts: ClusterFacts) -> list[str]:
 
 
 def read_sheet(path: Path) -> BackupSection:
-    """Raises ConfigError, which quotes nothing of the file."""
+    """Read the repository and its secrets from a sheet. Raises ConfigError, which quotes nothing of the file."""
     try:
         table = _parse_sheet(path.read_bytes()).get("backup")
     except OSError as error:
@@ -93,7 +93,8 @@ def read_sheet(path: Path) -> BackupSection:
 
 
 def _parse_sheet(data: bytes) -> dict[str, Any]:
-    """The sheet may have been through a mail program or a word processor, and the owner cannot see all that these change.
+    """Parse the sheet as TOML, and undo what a mail program or a word processor has changed, because the owner cannot
+    see all such changes.
 
     No value is changed, and each line keeps its number for an error."""
     text = data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig")

@@ -33,7 +33,7 @@ KIB_IN_MBIT = 1_000_000 / 8 / 1024
 
 
 def serving_node(config: Config, facts: ClusterFacts) -> str | None:
-    """One that has the pair's users. None unless each file system is mounted somewhere."""
+    """Return a node that has the pair's users. Return None unless each file system is mounted somewhere."""
     if not all(nodes_with(config, facts, f"mount {name}") for name in config.mounts):
         return None
     return next(
@@ -51,8 +51,9 @@ async def start_backup(
     *,
     trial: bool = False,
 ) -> None:
-    """`server`: see `serving_node`. `trial`: also if none is due. Raises LeaseHeldError, or NodeFailedError after it has
-    recorded that failure."""
+    """Record the attempt, take the snapshots, and start the backup job. `server`: see `serving_node`. `trial`: try a
+    restore even if none is due. Raises LeaseHeldError, or else NodeFailedError, RefusedError or StepFailedError after
+    it has recorded that failure."""
     nodes = BackupNodes(remote.transport, remote.config.backup)
     known = await nodes.keep(known, started=clock(), since=known.record.since or clock())
     try:

@@ -37,7 +37,7 @@ A client without options is valid. A space before its options also brings the co
 
 
 async def offer_findings(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Of each service, or of the shared file systems."""
+    """Return the problems with the shares and exports of each service, or of the shared file systems."""
     mounted = [
         node
         for node in config.storage_nodes
@@ -51,7 +51,8 @@ async def offer_findings(config: Config, transport: Transport, facts: ClusterFac
 
 
 async def check_offers(config: Config, transport: Transport, served: Served, mounted: list[str]) -> list[Problem]:
-    """`mounted`: the nodes that have the replicated mounts. What cluster.toml describes is judged by its layers."""
+    """Ask the nodes of `served` for their shares and exports, and return the problems. `mounted`: the nodes that have
+    the replicated mounts. What cluster.toml describes is judged by its layers."""
     if not (served.has_unit("samba") or served.has_unit("nfs")):
         return []
     has_mounts = mounted if served.mounted or config.filesystem else []
@@ -90,7 +91,8 @@ async def _read_offers(
 
 
 def _own_shares(config: Config, said: OutputSections) -> dict[str, Settings]:
-    """Those of files that cluster.toml does not describe. Debian's [homes] and [print$] offer nothing to write."""
+    """Return the file shares that cluster.toml does not describe. Debian's [homes] and [print$] are left out, because
+    they offer nothing to write."""
     shares = NodeSetup("", samba=parse_samba_sections(said.get("shares") or "")).shares()
     return {
         name: one
@@ -104,7 +106,7 @@ def _own_shares(config: Config, said: OutputSections) -> dict[str, Settings]:
 
 
 def parse_offers(config: Config, node: str, said: OutputSections, *, has_mounts: bool) -> NodeOffers:
-    """The answer to the first call."""
+    """Parse what testparm and exportfs have printed on a node, which is the answer to the first call."""
     shares, words = _own_shares(config, said), (said.get("exportfs") or "").splitlines()
     has_run = said.get("exports") is not None
     complaints = {
@@ -131,7 +133,8 @@ def parse_offers(config: Config, node: str, said: OutputSections, *, has_mounts:
 
 
 def _share_offers(shares: Mapping[str, Settings], said: OutputSections, *, has_mounts: bool) -> Iterator[Offer]:
-    """Without a path, [homes] offers the folders of the accounts. A standby may lack those accounts."""
+    """Yield the folder that each share offers, usershares included. Without a path, [homes] offers the folders of the
+    accounts. A standby may lack those accounts."""
     guesses_homes = has_mounts and said.get("replicated-homes") is None
     for name, one in shares.items():
         homes = one.get("template homedir", "/home") if name == "homes" and guesses_homes else ""
@@ -144,7 +147,8 @@ def _share_offers(shares: Mapping[str, Settings], said: OutputSections, *, has_m
 
 
 def _export_offers(config: Config, said: OutputSections) -> Iterator[Offer]:
-    """Those of the files, and those in force. A standby's table of the latter is left from when it served."""
+    """Yield the exports that cluster.toml does not describe, both those in the files and those in force. A standby's
+    table of exports in force is left from when it served."""
     in_files, in_force = (parse_exports(said.get(name) or "") for name in ("exports", "exported"))
     described = {"/".join((config.mount_of(one), *one.folder_names)) for one in config.export.values()}
     for path, clients in (in_force | in_files).items():

@@ -24,7 +24,7 @@ FOLDER_SETTINGS = ("path", "template homedir")
 
 
 def parse_node_setup(node: str, sections: OutputSections) -> NodeSetup:
-    """`sections`: a whole answer."""
+    """Parse what a node has reported of its accounts, units, shares and exports. `sections`: a whole answer."""
     samba, exports = sections.get("samba"), sections.get("exports")
     owners = re.findall(r"^([0-9]+) ([0-9]+)$", sections.get("owners") or "", re.MULTILINE)
     places = _sections_of_kind(sections, "place").items()
@@ -71,7 +71,7 @@ def _unit_users(text: str) -> dict[str, Settings]:
 
 
 def parse_samba_sections(text: str) -> dict[str, dict[str, str]]:
-    """What `testparm -s` prints, with names in lower case."""
+    """Parse the output of `testparm -s` into sections, with names in lower case."""
     section: dict[str, str] = {}
     found = {"global": section}
     for line in text.splitlines():
@@ -94,7 +94,8 @@ def _logins(sections: OutputSections) -> dict[str, SambaLogin] | None:
 
 
 def parse_exports(text: str) -> dict[str, dict[str, str]]:
-    """The options of each client of each folder, so that two spellings of the same exports are equal."""
+    """Parse exports(5) into the options of each client of each folder. The options are normalized, so that two
+    spellings of the same exports are equal."""
     found: dict[str, dict[str, str]] = {}
     for words in _words_of_exports(text):
         path = re.sub(rb"\\([0-3][0-7]{2})", lambda code: bytes([int(code[1], 8)]), words[0].encode())
@@ -111,7 +112,7 @@ def parse_exports(text: str) -> dict[str, dict[str, str]]:
 
 
 def _words_of_exports(text: str) -> Iterator[list[str]]:
-    """Those of each entry. A backslash continues a line, unless it ends a comment."""
+    """Yield the words of each entry. A backslash continues a line, unless it ends a comment."""
     words: list[str] = []
     for word in re.findall(r'#.*|\\?\n|(?:"[^"\n]*"|(?!\\\n)[^\s"])+', f"{text}\n\n"):
         if word == "\n" and words:

@@ -40,14 +40,15 @@ class Served:
     mounted: str = ""
 
     def has_unit(self, kind: str) -> bool:
-        """`kind`: a key of `UNITS`."""
+        """Whether one of the units is of this kind. `kind`: a key of `UNITS`."""
         return any(unit.removesuffix(".service") in all_unit_names(kind) for unit in self.units)
 
 
 async def compare_nodes(
     transport: Transport, config: Config, facts: ClusterFacts, services: Collection[str] = ()
 ) -> tuple[Problem, ...]:
-    """What clients of these services would notice; by default, all clients."""
+    """Compare the nodes, and return the problems that clients of these services would notice, worst first. By default,
+    all services count."""
     found: list[Problem] = []
     for served in what_is_served(config, facts, services):
         if served.nodes:
@@ -56,7 +57,8 @@ async def compare_nodes(
 
 
 def what_is_served(config: Config, facts: ClusterFacts, services: Collection[str]) -> Iterator[Served]:
-    """A node on which something hangs is left out, because a move away from it must not wait."""
+    """Yield each service, and the Samba of the shared file systems, with the nodes to ask. A node on which something
+    hangs is left out, because a move away from that node must not wait."""
     nodes = [
         node
         for node in map(facts.node, config.storage_nodes)
@@ -76,7 +78,8 @@ def what_is_served(config: Config, facts: ClusterFacts, services: Collection[str
 
 
 async def compare_served(transport: Transport, config: Config, served: Served) -> list[Problem]:
-    """A single node is compared with itself, which leaves only its own risks."""
+    """Read the setup of each node of `served`, compare the setups, and return the problems. A single node is compared
+    with itself, which leaves only its own risks."""
     salt, setups = secrets.token_hex(16), dict[str, NodeSetup]()
 
     async def ask(node: str) -> None:
@@ -104,7 +107,7 @@ async def compare_served(transport: Transport, config: Config, served: Served) -
 
 
 def replicated_mounts(config: Config) -> tuple[str, ...]:
-    """Of services and of shared file systems."""
+    """Return the mount points of the services and of the shared file systems."""
     of_services = (one.mount for one in config.service.values() if one.mount)
     return *of_services, *(one.mount for one in config.filesystem.values())
 

@@ -92,8 +92,9 @@ class Drill:
         await self._must(self.plan.victim, f"the next boot of {self.plan.victim} is still held", "release_next_boot")
 
     async def crash_and_time_take_over(self) -> float:
-        """Returns the seconds until the standby answered for all services of the victim. Raises StepFailedError if the
-        victim does not crash or serves again by itself, DrillDeadlineError if the standby does not take over."""
+        """Crash the victim, and return the seconds until the standby answered for all services of the victim. Raises
+        StepFailedError if the victim does not crash or serves again by itself, DrillDeadlineError if the standby does
+        not take over."""
         standby, limit = self.plan.standby, self.plan.expected_seconds + TAKE_OVER_SECONDS
         lacking = f"{standby} does not answer"
         await self._running_parts(standby)  # the login is no part of the pause
@@ -117,7 +118,8 @@ class Drill:
 
     @property
     def address_pauses(self) -> tuple[tuple[str, float], ...]:
-        """After `crash_and_time_take_over`: the seconds until each address of both nodes served again."""
+        """The seconds until each address of both nodes served again. They are known after
+        `crash_and_time_take_over`."""
         return tuple((one, round(self._seconds_until[one], 1)) for one in sorted(self.plan.addresses))
 
     async def wait_for_victim(self) -> None:
@@ -142,7 +144,8 @@ class Drill:
             raise DrillDeadlineError(f"{victim} did not come back within {limit:.0f} s (cluster.boot_timeout)")
 
     async def wait_until_whole(self, look_at_pair: Callable[[], Awaitable[ClusterFacts]]) -> None:
-        """Wait as long as a resync goes on. Raises StepFailedError at a split brain, DrillDeadlineError."""
+        """Wait until the pair has recovered, for as long as it makes progress, such as in a resync. Raises
+        StepFailedError at a split brain, DrillDeadlineError at a standstill."""
         goal = self.remote.config.build_goal(Direction.UP)
         seen, changed = set[tuple[str, int]](), anyio.current_time()
         while (refused := refuse_unless_whole(goal, facts := await look_at_pair())) is not None:
@@ -160,7 +163,8 @@ class Drill:
             await anyio.sleep(LOOK_SECONDS)
 
     async def _crash_and_watch_victim(self) -> None:
-        """Sets `_error` if the drill cannot go on. An answer to the command means that the victim still runs."""
+        """Crash the victim and watch it, and set `_error` if the drill cannot go on. An answer to the crash command
+        means that the victim still runs."""
         victim = self.plan.victim
         outcome = await self._call(victim, CommandEffect.IDEMPOTENT, "crash", self.plan.boot_id)
         if isinstance(outcome, CommandExited | CommandNotSent):
@@ -174,7 +178,7 @@ class Drill:
                 self._error = StepFailedError(f"{victim} served again before {self.plan.standby} took over")
 
     async def _why_standby_does_not_serve(self) -> str:
-        """Empty once all parts of the services run there, and their checks pass."""
+        """Return what the standby still lacks, or "" once all parts of the services run there and their checks pass."""
         standby = self.plan.standby
         boot_id, running = await self._running_parts(standby)
         for (kind, name), line in zip(self._parts, running, strict=False):
@@ -193,7 +197,8 @@ class Drill:
         return ""
 
     async def _why_checks_fail(self, service: str) -> str:
-        """The standby asks its own address, because the node that usually asks is gone."""
+        """Run the service's health checks, and return the first failure, or "". The standby asks its own address,
+        because the node that usually asks is gone."""
         section, standby = self.remote.config.service[service], self.plan.standby
         checks = health_checks.health_checks_of(section) if section.address else ()
         if not checks:

@@ -40,13 +40,15 @@ WantedBy=multi-user.target
 
 
 def most_cached_files(config: Config) -> int:
-    """0: no limit. The kernel counts the files of all file systems together."""
+    """Return how many files of GFS2 a node may cache, or 0 for no limit. The kernel counts the files of all file
+    systems together."""
     limits = [one.cached_files for one in config.filesystem.values()]
     return sum(limits) if all(limits) else 0
 
 
 async def install_cache_limit(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Changes nothing on a node that has it as cluster.toml says."""
+    """Install or remove the unit on each reachable storage node, and return a problem for each node on which that
+    fails. A node that is already as cluster.toml says is not changed."""
     if not config.filesystem:
         return []
     program, files = read_scripts("abilities/gfs2_cache/on_node.sh"), most_cached_files(config)

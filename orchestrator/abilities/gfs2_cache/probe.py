@@ -26,7 +26,8 @@ LEAKING_LINUX = ((7, 2), (7, 3))
 
 
 async def find_leaking_kernels(question: Question) -> list[Problem]:
-    """For `up`, so that the owner hears of it before the office depends on that kernel."""
+    """Return a problem for each node that mounts GFS2 with a kernel that leaks memory. `up` asks, so that the owner
+    hears of the leak before the office depends on that kernel."""
     return [one for one in (await _ask_cache_limit(question)).problems if one.kind is KERNEL_LEAKS]
 
 

@@ -53,8 +53,8 @@ def _paths_on_node(cluster: str) -> list[str]:
 async def read_history_on_node(
     transport: Transport, node: str, cluster: str, *, recent: bool = False
 ) -> list[HistoryRecord]:
-    """The node's copy, the history of a supervisor that runs there, and the command that last took the lease. `recent`:
-    only the end of the copy. Raises NodeHistoryError."""
+    """Read the node's copy, the history of a supervisor that runs there, and the command that last took the lease.
+    `recent`: only the end of the copy. Raises NodeHistoryError."""
     own = map(str, history_paths(node_supervisor_journal(cluster)))
     files = _paths_on_node(cluster)[1:] if recent else [*_paths_on_node(cluster), *own]
     most = RECENT_BYTES if recent else 2 * FULL_BYTES
@@ -82,7 +82,8 @@ async def write_sign_of_life_on_node(transport: Transport, node: str, cluster: s
 
 
 async def read_sign_of_life_on_node(transport: Transport, node: str, cluster: str) -> list[HistoryRecord]:
-    """The last sign of life there, if there is one. It costs the node no process. Raises NodeHistoryError."""
+    """Read the last sign of life on a node, if there is one. This costs the node no process. Raises
+    NodeHistoryError."""
     command = builtin_command(node, READ_SIGN_SCRIPT, _paths_on_node(cluster)[2:], CommandEffect.READ, LIMIT_SECONDS)
     return parse_history(await _output_of(transport, command))
 

@@ -34,7 +34,8 @@ KEPT_CONDITIONS = 50
 
 @define(eq=False)
 class StandbyHistory:
-    """`clock`: seconds since the epoch. `log`: a structlog logger. `host`: this machine."""
+    """Reads the leader's history from the nodes, and keeps the conditions that this supervisor has last seen. `clock`:
+    seconds since the epoch. `log`: a structlog logger. `host`: this machine."""
 
     config: Config
     transport: Transport
@@ -53,7 +54,7 @@ class StandbyHistory:
         self._tracker = ConditionTracker(self.config, f"{self.host} {self.clock():.3f} standby")
 
     def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
-        """See SnapshotListener."""
+        """Note the new conditions and the leader's hosts from a snapshot. See SnapshotListener."""
         before, self._snapshot = self._snapshot, snapshot
         self._first_snapshot.set()
         new = self._tracker.new_conditions(snapshot, self.clock())
@@ -64,21 +65,23 @@ class StandbyHistory:
         self._leader_hosts = hosts or self._leader_hosts
 
     def records_since_leader_was_lost(self) -> tuple[HistoryRecord, ...]:
-        """A watch from the moment at which the leader's node fell silent until now. Empty if that node answers."""
+        """Return the records of a watch from the moment at which the leader's node fell silent until now. There are
+        none if that node answers."""
         now, silent = self.clock(), self._snapshot.silent if self._snapshot is not None else ()
         lost = [at for node, at in silent if node in self._leader_hosts and now - at <= BRIDGE_SECONDS]
         found = [one for one in self._seen if lost and one.at >= min(lost) - SIGN_ON_NODE_SECONDS]
         return (*found, SignOfLife(now, self._tracker.watch, ended=True)) if found else ()
 
     async def run(self) -> None:
-        """See SnapshotListener."""
+        """Keep reading each node's copy of the history, from the first snapshot on. See SnapshotListener."""
         await self._first_snapshot.wait()
         async with anyio.create_task_group() as group:
             for node in self.config.storage_nodes:
                 group.start_soon(self._read_copy_forever, node)
 
     def _is_at_rest(self, now: float) -> bool:
-        """This supervisor probes less often than the leader, so it may see neither the start nor the end of an alarm."""
+        """Whether nothing has happened lately, and the last recorded condition has no critical alarm. This supervisor
+        probes less often than the leader, so it may see neither the start nor the end of an alarm."""
         conditions = (one for one in self.recent.records if isinstance(one, Condition))
         last = max(conditions, key=lambda one: one.at, default=None)
         is_critical = last is not None and Severity.CRITICAL.value in last.severities

@@ -52,7 +52,7 @@ Before=orchestrate-hand-over.service
 
 
 def hand_over_files(config: Config, node: str) -> list[PackedFile]:
-    """Those of one node with storage."""
+    """Return the hand-over's script and systemd files for one storage node."""
     functions = (
         read_scripts("node/look.sh", "node/look_managers.sh", "node/look_supervisor_lock.sh", "node/lease.sh"),
         look.SCRIPT,
@@ -85,7 +85,8 @@ def hand_over_files(config: Config, node: str) -> list[PackedFile]:
 
 
 def _stop_calls(config: Config, node: str) -> Iterator[Call]:
-    """All that stands on DRBD. systemd stops the daemons below afterwards. Nothing that uses a mount can refuse."""
+    """Yield the calls that stop all layers above DRBD, from the top. systemd stops the daemons below afterwards.
+    Nothing that uses a mount can refuse."""
     stack, context = config.build_layer_stack() or NO_STACK, StepContext(config, ClusterFacts(), "")
     above = {one.name for name in config.resource for one in stack.layers_on_resource(name)}
     for layer in reversed(stack.layers):

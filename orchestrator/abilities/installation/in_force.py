@@ -43,8 +43,9 @@ WRITE = f"""cd {NODE_FOLDER} || exit; grep -qsF "$1" applied ||
 
 @frozen
 class Applied:
-    """`number`: counts the changes, because clocks may differ. `by`: USER@HOST:PATH. `at`: seconds since the epoch.
-    `with_secrets`: see `digest_with_secrets`; "" in the record of an earlier release."""
+    """The record of who applied a cluster.toml, and when. `number`: counts the changes, because clocks may differ.
+    `by`: USER@HOST:PATH. `at`: seconds since the epoch. `with_secrets`: see `digest_with_secrets`; "" in the record of
+    an earlier release."""
 
     number: int = 0
     digest: str = ""
@@ -53,7 +54,7 @@ class Applied:
     with_secrets: str = ""
 
     def is_of(self, config: Config) -> bool:
-        """That file has the same settings, and the same secrets as far as both are known."""
+        """Whether the applied file has the same settings as `config`, and the same secrets as far as both are known."""
         secrets = {self.with_secrets, digest_with_secrets(config)} - {""}
         return self.digest == config_digest(config) and len(secrets) < 2
 
@@ -70,7 +71,8 @@ class FileInForce:
 
 
 async def read_file_in_force(config: Config, transport: Transport) -> FileInForce | None:
-    """The newest one; of two equal ones, that of this machine. None if no node that answers has one."""
+    """Read the newest cluster.toml from the nodes. Of two that are equally new, that of this machine is taken. Return
+    None if no node that answers has one."""
     found: list[FileInForce] = []
     releases: dict[str, str] = {}
 
@@ -100,7 +102,8 @@ def _parse_applied(record: str) -> Applied:
 
 
 def author_of(config: Config) -> str:
-    """A copy of the file is another author, because it does not follow the original."""
+    """Return USER@HOST:PATH for this cluster.toml. A copy of the file is another author, because it does not follow the
+    original."""
     try:
         user = getpass.getuser()
     except (KeyError, OSError):  # a container's user may have no name
@@ -118,7 +121,7 @@ async def record_author(config: Config, transport: Transport, node: str, before:
 
 
 def refuse_undoing(config: Config, found: FileInForce) -> Refused | None:
-    """If somebody else has applied the file in force, and this one means something else."""
+    """Refuse to apply `config` if another author has applied the file in force, and the two files differ in meaning."""
     last = found.applied
     edited_in_place = config.path == NODE_CONFIG and found.node == socket.gethostname()
     if edited_in_place or not last.digest or last.is_of(config) or last.by == author_of(config):
@@ -134,7 +137,7 @@ def refuse_undoing(config: Config, found: FileInForce) -> Refused | None:
 
 
 def refuse_downgrade(found: FileInForce) -> Refused | None:
-    """If a node has a later release than this one. Two commits of one release cannot be told apart."""
+    """Refuse if a node has a later release than this one. Two commits of one release cannot be told apart."""
     node = max(sorted(found.releases), key=lambda name: _numbers_of(found.releases[name]))
     if _numbers_of(later := found.releases[node]) <= _numbers_of(__version__):
         return None
@@ -153,7 +156,8 @@ def _numbers_of(release: str) -> tuple[int, ...]:
 
 
 def describe_difference(config: Config, found: FileInForce) -> list[str]:
-    """A line for each key that would go (-) or come (+), without secrets."""
+    """Return a line for each key that `config` would remove (-) from the file in force or add (+) to it, without
+    secrets."""
     old, new = (dict(_keys_as_shown(text)) for text in (found.text, settings_files(config)[0].content.decode()))
     lines = difflib.ndiff(list(old), list(new))
     return [f"{line[0]} {(old | new)[line[2:]]}" for line in lines if line[0] in "+-"]

@@ -46,7 +46,7 @@ class ExpectedInstallation:
 
 
 def installation_facts(sections: OutputSections, expected: ExpectedInstallation | None) -> dict[str, Any]:
-    """Fields of NodeFacts."""
+    """Return the fields of NodeFacts that describe what is installed on a node, and its tickets."""
     tickets = tuple((name[7:], text) for name, text in sections.found.items() if name.startswith("ticket "))
     text = sections.get("installation")
     if expected is None or (text is None and not expected.config.hands_over):
@@ -85,7 +85,8 @@ def installation_facts(sections: OutputSections, expected: ExpectedInstallation 
 
 
 def _add_platform_and_losses(found: Installation, said: dict[str, str], expected: ExpectedInstallation) -> Installation:
-    """A part counts as installed only while its keys or its interpreter are there."""
+    """Add the node's platform, and the keys or the interpreter that it has lost. A part counts as installed only while
+    its keys or its interpreter are there."""
     words = said.get("platform", "").split()
     platform = NodePlatform(*words) if len(words) == 4 and expected.node in expected.config.storage_nodes else None
     found = evolve(

@@ -39,7 +39,8 @@ SSH_KEYS = frozenset({"user", "key", "known_hosts", "proxy_command", "agent"})
 
 
 def settings_files(config: Config) -> list[PackedFile]:
-    """The same on both nodes. Raises ConfigError if a file or secret that cluster.toml names cannot be read."""
+    """Return the nodes' cluster.toml, the files that it names, and the units. They are the same on both nodes. Raises
+    ConfigError if a file or secret that cluster.toml names cannot be read."""
     files, supervise = [], config.supervise
     for url in (supervise.alerts.webhook, supervise.alerts.heartbeat, *supervise.alerts.apprise):
         if url and url.startswith(UNREAD_PREFIX):
@@ -82,7 +83,8 @@ def _read(config: Config, key: str, path: str) -> bytes:
 
 
 def config_as_toml(config: Config) -> str:
-    """A file that means the same. A resource keeps exactly its keys, because the others are left to the nodes."""
+    """Return a configuration as TOML with the same meaning. A resource keeps exactly its keys, because the other keys
+    are left to the nodes."""
     tables: list[str] = []
     for kind in section_key_types(Config):
         value = getattr(config, kind)
@@ -104,7 +106,8 @@ def config_as_toml(config: Config) -> str:
 def _tables(
     path: tuple[str, ...], section: Any, written: frozenset[str], *, only: bool = False, if_empty: bool = True
 ) -> Iterator[str]:
-    """One section and those below it. `written`: keys that stand even with their default; `only`: no others do."""
+    """Yield the TOML tables of one section and of those below it. `written`: keys that are written even with their
+    default; `only`: no other keys are written."""
     lines, below = [], list[str]()
     for key in fields(type(section)):
         value, default = getattr(section, key.name), _default_of(key.default)

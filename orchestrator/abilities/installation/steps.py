@@ -15,7 +15,7 @@ from states.model.facts import NodeFacts
 
 
 def owner_words(config: Config) -> str:
-    """What a node keeps of the cluster.toml that something is installed for."""
+    """Return the names of the cluster and its resources, which a node keeps as the owner of what is installed."""
     return " ".join((config.cluster.name, *config.resource))
 
 
@@ -26,7 +26,7 @@ def _copy_program(out: OutgoingStep) -> list[str]:
 
 
 def program_archive(config: Config, node: NodeFacts) -> bytes:
-    """This program, with the libraries that fit the node."""
+    """Return an archive of this program, with the libraries that fit the node."""
     from orchestrator.abilities.installation.program import packed_program
     from orchestrator.abilities.installation.wheels import wheel_for_node
 

@@ -13,7 +13,7 @@ from orchestrator.abilities.placing.rights import SavedRights
 
 
 class FileKind(Enum):
-    """`SPECIAL`: a device or a pipe, which is never placed."""
+    """The type of a file. `SPECIAL`: a device or a pipe, which is never placed."""
 
     FILE = "file"
     FOLDER = "folder"
@@ -46,20 +46,21 @@ Pieces = Iterable[tuple[int, bytes]]
 
 
 class FileSource(Protocol):
-    """Files for one mount. It has to give the same files in the same order each time that it is opened, because the
-    record on the node knows them by their positions."""
+    """A source of files for one mount. It has to give the same files in the same order each time that it is opened,
+    because the record on the node knows them by their positions."""
 
     @property
     def files(self) -> Sequence[SourceFile]:
-        """What is to be placed."""
+        """The files to place."""
         ...
 
     def folder(self, path: str) -> SourceFile:
-        """Any folder above one of the files, or the top one."""
+        """Return the folder at `path`, which is the top folder or any folder above one of the files."""
         ...
 
     def read(self, files: Sequence[SourceFile]) -> Iterator[Pieces]:
-        """The data of each of these. They are in the order of `files`, and each is read before the next is asked for."""
+        """Yield the data of each of these files. They are in the order of the property `files`, and each is read before
+        the next is asked for."""
         ...
 
 
@@ -77,5 +78,5 @@ class Placement:
 
     @property
     def is_written(self) -> bool:
-        """This run makes it."""
+        """Whether this run creates the name."""
         return self.action in (Action.NEW, Action.BESIDE)

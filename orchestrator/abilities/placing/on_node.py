@@ -92,7 +92,8 @@ class CannotWorkError(Exception):
 
 
 def name_to_try(folder: str, name: str, label: str, attempt: int, *, is_folder: bool = False) -> str:
-    """Attempt 0 is `name` itself. The others have the label before the extension, and Windows can open them."""
+    """Return the name that a file or folder gets at this attempt. Attempt 0 is `name` itself. Later names have the
+    label before the extension, and Windows can open them."""
     if not attempt:
         return name
     stem, extension = NOT_IN_WINDOWS_NAMES.sub("_", name).rstrip(". "), ""
@@ -107,7 +108,8 @@ def name_to_try(folder: str, name: str, label: str, attempt: int, *, is_folder: 
 
 
 def fold_case(name: str) -> str:
-    """Letter by letter, as Windows and Samba compare names. `str.casefold` would also make "ss" of a sharp s."""
+    """Fold the case of a name letter by letter, as Windows and Samba compare names. `str.casefold` would also make "ss"
+    of a sharp s."""
     folded = name.casefold()
     if len(folded) == len(name):
         return folded
@@ -115,7 +117,7 @@ def fold_case(name: str) -> str:
 
 
 def join(folder: str, name: str) -> str:
-    """A path below the mount, whose own path is empty."""
+    """Join a folder and a name into a path below the mount. The mount's own path is empty."""
     return f"{folder}/{name}" if folder else name
 
 
@@ -132,13 +134,13 @@ class Rights:
 
     @classmethod
     def from_json(cls, given: dict[str, Any]) -> Rights:
-        """As the request has them."""
+        """Build the rights from their JSON form in the request."""
         attributes = {name: bytes.fromhex(value) for name, value in given["attributes"].items()}
         return cls(given["user"], given["group"], given["mode"], attributes, given["doubt"] and Reason(given["doubt"]))
 
     @classmethod
     def of_open_file(cls, handle: int) -> Rights:
-        """With only those attributes that give rights."""
+        """Read the rights of an open file, with only those attributes that give rights."""
         found, attributes = os.fstat(handle), {}
         for name in GRANTING_ATTRIBUTES:
             with unless_attribute_is_missing():
@@ -146,13 +148,13 @@ class Rights:
         return cls(found.st_uid, found.st_gid, stat.S_IMODE(found.st_mode), attributes)
 
     def is_same(self, other: Rights) -> bool:
-        """Attributes that give no rights do not count."""
+        """Whether owner, group, mode and attributes are equal. Attributes that give no rights do not count."""
         return (self.user, self.group, self.mode) == (other.user, other.group, other.mode) and all(
             self.attributes.get(name) == other.attributes.get(name) for name in GRANTING_ATTRIBUTES
         )
 
     def apply(self, handle: int, *, owner_only: bool) -> None:
-        """Give them to an open file or folder. Whatever it has inherited is removed."""
+        """Give these rights to an open file or folder, and remove the rights that it has inherited."""
         os.fchmod(handle, 0o700)  # without its ACL, the group would get the rights of the mask
         os.fchown(handle, self.user, self.group)  # early, because it clears the set-ID bits and the capabilities
         for name in GRANTING_ATTRIBUTES:
@@ -223,7 +225,7 @@ def opened(name: str, flags: int, folder: int | None = None) -> Iterator[int]:
 
 
 def read_range(handle: int, offset: int, length: int) -> Iterator[bytes]:
-    """In pieces."""
+    """Yield a range of a file in pieces."""
     for at in range(offset, offset + length, READ_BYTES):
         yield os.pread(handle, min(READ_BYTES, offset + length - at), at)
 
@@ -243,7 +245,7 @@ def has_contents(handle: int, file: dict[str, Any]) -> bool:
 
 
 def is_zeros(handle: int, start: int, end: int) -> bool:
-    """Holes are not read."""
+    """Whether a file has only zeros from `start` to `end`. Holes are not read."""
     while start < end:
         try:
             start = os.lseek(handle, start, os.SEEK_DATA)
@@ -259,7 +261,8 @@ def is_zeros(handle: int, start: int, end: int) -> bool:
 
 
 def rename_without_replacing(source_folder: int, source: str, folder: int, name: str) -> None:
-    """Raises FileExistsError if the name is taken. `os.rename` would replace an empty folder."""
+    """Rename an entry, and raise FileExistsError if the new name is taken. `os.rename` would replace an empty
+    folder."""
     rename = ctypes.CDLL(None, use_errno=True).renameat2
     if rename(source_folder, os.fsencode(source), folder, os.fsencode(name), RENAME_NOREPLACE):
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
@@ -299,13 +302,13 @@ class Folder:
         return True
 
     def note_new_entry(self, name: str) -> None:
-        """After we have made one."""
+        """Note that this run has made an entry in the folder."""
         self.changed = True
         if self._by_folded_name is not None:
             self._by_folded_name[fold_case(name)] = name
 
     def close(self) -> None:
-        """Writes new entries to the disk."""
+        """Flush new entries to the disk, and close the folder."""
         if self.handle is not None:
             if self.changed and self.times is not None:
                 os.utime(self.handle, ns=self.times)
@@ -349,21 +352,22 @@ class Workroom:
         return handle
 
     def close(self) -> None:
-        """Releases the lock."""
+        """Close the workroom, and so release the lock."""
         for handle in {self.record, self.handle} - {-1}:
             os.close(handle)
 
     def recorded(self, number: int) -> int:
-        """0 if nothing was placed."""
+        """Return the value in a name's slot of the record, or 0 if nothing was placed."""
         slot = os.pread(self.record, RECORD_SLOT.size, number * RECORD_SLOT.size) if self.record >= 0 else b""
         return int.from_bytes(slot, "little")
 
     def write_record(self, number: int, value: int) -> None:
-        """It is on the disk at the end of the call."""
+        """Write a value into a name's slot of the record. The value is on the disk at the end of the request."""
         os.pwrite(self.record, RECORD_SLOT.pack(value), number * RECORD_SLOT.size)
 
     def bytes_so_far(self, name: str) -> int:
-        """Of a file that an earlier call has begun. 0 if it has a name in the mount, because then it is a client's."""
+        """Return the size of a file that an earlier call has begun. Return 0 if the file has a name in the mount,
+        because then it belongs to a client."""
         if self.handle < 0:
             return 0
         try:
@@ -373,13 +377,13 @@ class Workroom:
         return found.st_size if found.st_nlink == 1 and stat.S_ISREG(found.st_mode) else 0
 
     def discard(self, name: str) -> None:
-        """A file, or an empty folder, if it is there."""
+        """Remove a file or an empty folder from the workroom, if it is there."""
         with suppress(FileNotFoundError):
             is_folder = stat.S_ISDIR(os.lstat(name, dir_fd=self.handle).st_mode)
             (os.rmdir if is_folder else os.unlink)(name, dir_fd=self.handle)
 
     def discard_all(self) -> None:
-        """The record stays."""
+        """Remove everything from the workroom except the record."""
         for name in os.listdir(self.handle) if self.handle >= 0 else ():  # noqa: PTH208 - it has no path
             if name != RECORD:
                 self.discard(name)
@@ -408,7 +412,7 @@ class Mount:
         self.open_folders = [Folder(top, "", "", self._stricter_rights(top, ""))]
 
     def close(self) -> None:
-        """Everything that was placed is on the disk afterwards."""
+        """Close the open folders and the workroom. Everything that was placed is on the disk afterwards."""
         while self.open_folders:
             self.open_folders.pop().close()
         if self.writes:
@@ -416,14 +420,14 @@ class Mount:
         self.workroom.close()
 
     def report(self, number: int, action: Action, path: str = "", reason: Reason | None = None, **more: Any) -> None:
-        """Add to the answer. `path`: where the name is now."""
+        """Add the result for one name to the answer. `path`: where the name is now."""
         self.results.append(
             {"number": number, "action": action.value, "path": path, "reason": reason and reason.value, **more}
         )
 
     @contextmanager
     def reporting_failure(self, *names: tuple[int, str]) -> Iterator[None]:
-        """A failure in the block goes into the answer, unless it is fatal."""
+        """Report a failure in the block as the result for these names, unless the failure is fatal."""
         try:
             yield
         except NotPlacedError as error:
@@ -436,7 +440,8 @@ class Mount:
                 self.report(number, Action.FAILED, reason=Reason.SYSTEM_ERROR, detail=error.strerror)
 
     def enter(self, saved_path: str) -> Folder:
-        """The folder that stands for this one. Missing ones are made. The folders above it stay open."""
+        """Open and return the mount's folder that stands for a saved path. Missing folders are made. The folders above
+        it stay open."""
         while not f"{saved_path}/".startswith(join(self.open_folders[-1].saved_path, "")):
             self.open_folders.pop().close()
         for name in saved_path.split("/")[len(self.open_folders) - 1 :] if saved_path else ():
@@ -548,7 +553,7 @@ class Mount:
                 return
 
     def _link(self, file: dict[str, Any], folder: Folder, name: str) -> Reason | None:
-        """Returns why only its owner can open the file, if that is so."""
+        """Link a staged file into a folder. Return why only its owner can open the file, if that is so."""
         rights, unnamed, room = self.rights[file["rights"]], unnamed_file(file), self.workroom.handle
         if rights.doubt is Reason.OWNER_UNKNOWN:
             raise NotPlacedError(rights.doubt, self.request["rights"][file["rights"]]["user_name"])
@@ -568,7 +573,7 @@ class Mount:
 
 
 def unnamed_file(file: dict[str, Any]) -> str:
-    """Its name in the workroom."""
+    """Return the name that a file has in the workroom."""
     return str(file["number"])
 
 
@@ -588,7 +593,7 @@ def rights_if_equal(folder: Folder, name: str, file: dict[str, Any], saved: Righ
 
 
 def describe(request: dict[str, Any]) -> dict[str, Any]:
-    """The mount, and the numbers that these users and groups have here."""
+    """Describe the mount, and return the uids and gids that the request's users and groups have on this node."""
     users, groups, has_acls = {}, {}, True
     for name in request["users"]:
         with suppress(KeyError):
@@ -617,7 +622,7 @@ def describe(request: dict[str, Any]) -> dict[str, Any]:
 
 
 def place_all(mount: Mount, files: list[dict[str, Any]]) -> None:
-    """Each folder among them, and each name of the others."""
+    """Make each folder among these files, and place each name of the other files."""
     for file in files:
         for number, path in file["names"]:
             with mount.reporting_failure((number, path)):
@@ -630,14 +635,15 @@ def place_all(mount: Mount, files: list[dict[str, Any]]) -> None:
 
 
 def preview(request: dict[str, Any]) -> list[dict[str, Any]]:
-    """What `place` would do now."""
+    """Return what `place` would do now, and change nothing."""
     with closing(Mount(request, writes=False)) as mount:
         place_all(mount, request["files"])
     return mount.results
 
 
 def place(request: dict[str, Any]) -> list[dict[str, Any]]:
-    """No file gets a name before its data is on the disk. A file that does not end here waits for the next call."""
+    """Stage the request's files with the data from stdin, and give the complete ones their names. No file gets a name
+    before its data is on the disk. A file that does not end here waits for the next call."""
     data = memoryview(sys.stdin.buffer.read())
     if len(data) != sum(length for file in request["files"] for _, length in file["pieces"]):
         raise CannotWorkError("the files did not arrive completely")
@@ -673,7 +679,8 @@ def clean_up(request: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def main() -> None:
-    """Exits with 1 and a sentence on stderr if the request as a whole fails."""
+    """Run the request from stdin and print the answer. Exit with 1 and a sentence on stderr if the request as a whole
+    fails."""
     os.umask(0o022)
     request = json.loads(sys.stdin.buffer.readline())
     call = {"describe": describe, "preview": preview, "place": place, "clean_up": clean_up}[request["call"]]

@@ -62,13 +62,14 @@ class Preview:
 
     @property
     def new_inodes(self) -> int:
-        """Each folder counts, also one that is made only because of a file in it."""
+        """The number of inodes that placing needs. Each folder counts, also one that is made only because of a file in
+        it."""
         folders = sum(one.is_written and one.kind is FileKind.FOLDER for one in self.placements)
         return folders + sum(file.kind is not FileKind.FOLDER for file in self.to_send)
 
     @property
     def needed_bytes(self) -> int:
-        """The data in whole blocks, and a block for each inode, as on GFS2."""
+        """The room that placing needs: the data in whole blocks, and a block for each inode, as on GFS2."""
         block = self.mount.block_bytes
         data = (-(-max(0, file.data_bytes - so_far) // block) for file, so_far in self.to_send.items())
         return (sum(data) + self.new_inodes) * block
@@ -80,7 +81,7 @@ class Preview:
 
     @property
     def lacks_inodes(self) -> bool:
-        """The file system cannot have so many more files."""
+        """Whether the file system has too few free inodes for the new files."""
         return self.mount.free_inodes is not None and self.new_inodes > self.mount.free_inodes
 
 
@@ -90,7 +91,7 @@ def _program() -> str:
 
 
 async def _call(transport: Transport, node: str, request: dict[str, Any], data: bytes = b"") -> Any:
-    """Raises StepFailedError."""
+    """Run one request of `on_node.py` on a node, and return the answer. Raises StepFailedError."""
     read = sum(length for file in request.get("files", ()) for _, length in file["ranges"] * len(file["names"]))
     limit = CALL_SECONDS + 3 * read // SLOWEST_BYTES_PER_SECOND + len(data) // SLOWEST_LINK_BYTES_PER_SECOND
     effect = CommandEffect.READ if request["call"] in ("describe", "preview") else CommandEffect.IDEMPOTENT
@@ -111,7 +112,8 @@ async def _call(transport: Transport, node: str, request: dict[str, Any], data: 
 
 
 async def describe_mount(transport: Transport, node: str, path: str, rights: Iterable[SavedRights]) -> MountOnNode:
-    """With the numbers of the accounts that these rights name. Raises StepFailedError."""
+    """Ask a node about a mount, and about the uids and gids of the accounts that these rights name. Raises
+    StepFailedError."""
     names = {one for saved in set(rights) for one in saved.account_names()}
     asked = {f"{kind}s": sorted(name for its_kind, name in names if its_kind == kind) for kind in ("user", "group")}
     said = await _call(transport, node, {"call": "describe", "mount": path, **asked})
@@ -120,7 +122,7 @@ async def describe_mount(transport: Transport, node: str, path: str, rights: Ite
 
 
 def rights_in(source: FileSource) -> Iterator[SavedRights]:
-    """Those of its files, and of the folders above them."""
+    """Yield the rights of the source's files, and of the folders above them."""
     yield from (file.rights for file in source.files)
     yield from (source.folder(path).rights for path in _folders_of(source.files))
 
@@ -209,7 +211,8 @@ class Placer:
         return Preview(self._mount, (*placements.values(), *never), to_send)
 
     async def place(self, transport: Transport, preview: Preview, progress: Progress) -> tuple[Placement, ...]:
-        """Returns what became of every name. That can differ from the preview, because clients go on working."""
+        """Place the files, and return what became of every name. That can differ from the preview, because clients go
+        on working."""
         total, done = sum(_weight(file, file.data_bytes) for file in preview.to_send), 0
         found = {one.path: one for one in preview.placements if not one.is_written}
         for batch in self._batches_to_send(preview.to_send):
@@ -243,7 +246,7 @@ class Placer:
             yield batch
 
     async def _send(self, transport: Transport, call: str, batch: _Batch) -> dict[int, dict[str, Any]]:
-        """The node's results, by the numbers of their names."""
+        """Send a batch to the node, and return the results by the numbers of their names."""
         rights: dict[SavedRights, int] = {}
 
         def describe(file: SourceFile) -> dict[str, Any]:

@@ -33,15 +33,16 @@ class AccountNumbers:
     groups: Mapping[str, int]
 
     def number_of(self, kind: str, name: str) -> int | None:
-        """`kind`: user or group. An account that had no name is written as its number."""
+        """Return the uid or gid of an account, or None if the node lacks that account. `kind`: user or group. An
+        account that had no name is written as its number."""
         return int(name) if name.isdecimal() else (self.users if kind == "user" else self.groups).get(name)
 
 
 @frozen(cache_hash=True)
 class SavedRights:
-    """`attributes`: names and values, with POSIX ACLs and Samba's NT ACL among them. `acl_texts`: the POSIX ACLs again,
-    by attribute, as `getfacl` prints them. The names tell whether a number still means the same account.
-    `doubt`: why the file is for its owner alone."""
+    """The owner, mode and extended attributes with which a file was saved. `attributes`: names and values, with POSIX
+    ACLs and Samba's NT ACL among them. `acl_texts`: the POSIX ACLs again, by attribute, as `getfacl` prints them. The
+    names tell whether a number still means the same account. `doubt`: why the file is for its owner alone."""
 
     user: int
     group: int
@@ -54,7 +55,7 @@ class SavedRights:
 
     @classmethod
     def from_tar(cls, member: TarInfo) -> SavedRights:
-        """Of a member that GNU tar has packed with `--acls --xattrs`, read as UTF-8."""
+        """Read the rights of a member that GNU tar has packed with `--acls --xattrs`, and that was read as UTF-8."""
         attributes = {
             re.sub("%3D|%25", lambda code: chr(int(code[0][1:], 16)), key.removeprefix(TAR_ATTRIBUTE)): value
             for key, value in member.pax_headers.items()
@@ -75,7 +76,7 @@ class SavedRights:
         )
 
     def as_json(self) -> dict[str, Any]:
-        """Values of attributes are hexadecimal."""
+        """Return the rights in JSON form. Values of attributes are hexadecimal."""
         return asdict(self) | {
             "attributes": {name: value.hex() for name, value in self.attributes},
             "acl_texts": dict(self.acl_texts),
@@ -84,7 +85,8 @@ class SavedRights:
 
     @classmethod
     def from_json(cls, given: Mapping[str, Any]) -> SavedRights:
-        """Raises ValueError, KeyError, TypeError or AttributeError for what `as_json` did not write."""
+        """Build the rights from their JSON form. Raises ValueError, KeyError, TypeError or AttributeError for what
+        `as_json` did not write."""
         return cls(
             int(given["user"]),
             int(given["group"]),
@@ -102,8 +104,9 @@ class SavedRights:
         return (one for one in (("user", self.user_name), ("group", self.group_name), *named) if one[1])
 
     def for_node(self, numbers: AccountNumbers, *, has_acls: bool) -> SavedRights:
-        """With a doubt if they would give rights to other people than before. Two nodes that were apart can have given
-        the same number to different users. `has_acls`: the file system keeps POSIX ACLs."""
+        """Return these rights as they apply on a node, with a doubt if they would give access to other people than
+        before. Two nodes that were apart can have given the same number to different users. `has_acls`: the file system
+        keeps POSIX ACLs."""
         user = numbers.number_of("user", self.user_name or str(self.user))
         if user is None:
             return evolve(self, doubt=Reason.OWNER_UNKNOWN)
@@ -128,7 +131,8 @@ def _acl_entries(text: str) -> Iterator[tuple[str, str, int]]:
 
 
 def _binary_acl(text: str, numbers: AccountNumbers) -> bytes | None:
-    """As the kernel takes it; None if it names an account that the node lacks."""
+    """Convert the text of an ACL to the kernel's binary form. Return None if it names an account that the node
+    lacks."""
     entries = []
     for kind, name, bits in _acl_entries(text):
         number = numbers.number_of(kind, name) if name else NO_ID

@@ -19,7 +19,7 @@ STABLE_NAMES = (r"/dev/disk/by-id/(?!wwn-|nvme-eui|nvme-nvme|lvm-)", "/dev/disk/
 
 @frozen
 class FoundDisk:
-    """`links`: udev's other names for it. `used`: why it is not free."""
+    """A disk that was found on a server. `links`: udev's other names for the disk. `used`: why the disk is not free."""
 
     device: str
     kib: int
@@ -30,13 +30,14 @@ class FoundDisk:
 
     @property
     def stable_name(self) -> str:
-        """The kernel's name only if it has no other one."""
+        """The best name of the disk that outlasts a boot, or the kernel's name if it has no such name."""
         return next((link for kind in STABLE_NAMES for link in sorted(self.links) if re.match(kind, link)), self.device)
 
 
 @frozen
 class FoundAddress:
-    """`mbit`: the speed of its card, 0 if that is not known. `is_tunnel`: it belongs to a VPN or the like."""
+    """An IP address that was found on a server. `mbit`: the speed of its card, 0 if that is not known. `is_tunnel`: it
+    belongs to a VPN or the like."""
 
     card: str
     address: IPv4Interface | IPv6Interface
@@ -47,7 +48,8 @@ class FoundAddress:
 
 @frozen
 class Hardware:
-    """`bmc_address` is known only if the server has ipmitool. `ssh_ports`: empty if they are not known."""
+    """What was found on one blank server. `bmc_address` is known only if the server has ipmitool. `ssh_ports`: empty if
+    they are not known."""
 
     node: str
     login: str
@@ -62,12 +64,12 @@ class Hardware:
     ssh_ports: tuple[int, ...]
 
     def address_in(self, network: Network) -> FoundAddress:
-        """Its first one there."""
+        """Return the server's first address in this network."""
         return next(one for one in self.addresses if one.address.network == network)
 
 
 def parse_description(device: str, said: OutputSections) -> DiskDescription:
-    """From `describe_disk`. lsblk writes odd characters of a model as `\\xNN`, and they stay so."""
+    """Parse what `describe_disk` has printed. lsblk writes odd characters of a model as `\\xNN`, and they stay so."""
     text = said.get(f"about {device}") or ""
     told = {key: " ".join(value.split()) for key, value in re.findall(r'\b(MODEL|TRAN|RM)="([^"]*)"', text)}
     is_blank = True if "zeros sampled" in text else False if "zeros not at" in text else None
@@ -75,7 +77,7 @@ def parse_description(device: str, said: OutputSections) -> DiskDescription:
 
 
 def parse_hardware(node: str, said: OutputSections) -> Hardware:
-    """Lines of another form are left out."""
+    """Parse what `look_hardware` has printed. Lines of an unexpected form are left out."""
 
     def rows(section: str, pattern: str) -> list[tuple[str, ...]]:
         return [one.groups() for one in re.finditer(pattern, said.get(section) or "", re.MULTILINE)]
@@ -106,7 +108,8 @@ def parse_hardware(node: str, said: OutputSections) -> Hardware:
 
 
 def shared_networks(servers: Sequence[Hardware]) -> list[Network]:
-    """Those in which each server has an address of its own, unlike the bridge of Docker or libvirt."""
+    """Return the networks in which each server has an address of its own. That leaves out the bridge of Docker or
+    libvirt."""
     return [
         network
         for network in dict.fromkeys(one.address.network for one in servers[0].addresses)
@@ -116,8 +119,9 @@ def shared_networks(servers: Sequence[Hardware]) -> list[Network]:
 
 
 def replication_network(servers: Sequence[Hardware], clients: Network) -> Network:
-    """The fastest one on other cards than that of the clients; without one, that of the clients. A tunnel comes last,
-    because it reports 10 Gbit/s over any link. The servers must have an IPv4 network in common."""
+    """Choose the network for DRBD: the fastest one on other cards than that of the clients, or else the clients'
+    network. A tunnel comes last, because it reports 10 Gbit/s over any link. The servers must have an IPv4 network in
+    common."""
 
     def rank(network: Network) -> tuple[bool, bool, bool, int]:
         found = [one.address_in(network) for one in servers]
@@ -128,5 +132,5 @@ def replication_network(servers: Sequence[Hardware], clients: Network) -> Networ
 
 
 def has_own_cards(servers: Sequence[Hardware], network: Network, clients: Network) -> bool:
-    """No server has `network` on the card of the clients."""
+    """Whether each server has `network` on another card than the clients' network."""
     return all(one.address_in(network).card != one.address_in(clients).card for one in servers)

@@ -53,7 +53,8 @@ async def ask_servers(
 
 
 async def read_preparation_plan(config: Config, transport: Transport) -> Plan:
-    """An empty plan if a node gives no usable answer. The rest of `up` then names the cause."""
+    """Ask the nodes what they lack of [prepare], and return the plan. The plan is empty if a node gives no usable
+    answer. The rest of `up` then names the cause."""
     if config.prepare == PrepareSection():
         return Plan()
     answers = await ask_servers(transport, {node: _call(config, node) for node in config.node_names})
@@ -63,7 +64,7 @@ async def read_preparation_plan(config: Config, transport: Transport) -> Plan:
 
 
 async def read_package_plan(config: Config, transport: Transport) -> Plan:
-    """The part of that plan which a user can see without being root."""
+    """Return the plan for the missing packages alone, which a user can see without being root."""
     if not config.prepare.packages:
         return Plan()
     config = evolve(config, prepare=PrepareSection(packages=True))
@@ -79,7 +80,7 @@ def _plan(config: Config, answers: Mapping[str, OutputSections]) -> Plan:
 
 
 def needed_programs(config: Config, node: str) -> list[str]:
-    """Those whose package is known."""
+    """Return the programs that a node needs, as far as their packages are known."""
     stack = expected_stack(config, node)
     programs = ["drbdadm", *fence_agents_of_node(config, node), *(stack.programs if stack is not None else ())]
     for service in config.service.values():
@@ -117,7 +118,8 @@ def _call(config: Config, node: str) -> list[str]:
 
 
 def _package(here: Distribution, program: str) -> str:
-    """Debian 13 has a package for each fence agent, and Debian 12 has one for all."""
+    """Return the package that has a program, as "A|B" if there are two candidates. Debian 13 has a package for each
+    fence agent, and Debian 12 has one for all."""
     package = here.package_for_program(program)
     is_split = program.startswith("fence_") and here.column == DEBIAN.column
     return f"{package}{program.removeprefix('fence').replace('_', '-')}|{package}" if is_split else package

@@ -56,7 +56,7 @@ class NewPair:
 
     @property
     def both_serve(self) -> bool:
-        """On GFS2, with ctdb."""
+        """Whether both servers serve, on GFS2 with ctdb."""
         return len(self.addresses) > 1
 
     @property
@@ -66,7 +66,7 @@ class NewPair:
 
     @property
     def has_versions(self) -> bool:
-        """The disks are large enough for them."""
+        """Whether the disks are large enough to keep previous versions."""
         return min(disk.kib for disk in self.disks.values()) >= LEAST_DISK_KIB
 
     @property
@@ -86,14 +86,14 @@ def _gfs2_kib(volume_kib: int) -> int:
 
 
 def default_name(nodes: list[str]) -> str:
-    """ "nas" for nas01 and nas02."""
+    """Derive a cluster name from the names of the nodes, such as "nas" for nas01 and nas02, or else return "files"."""
     short = [node.partition(".")[0] for node in nodes]
     shared = re.sub(r"[\d_-]+$", "", commonprefix(short))  # noqa: RUF071 - names, not paths
     return shared[:LONGEST_CLUSTER_NAME] if len(shared) > 1 and shared not in short else "files"
 
 
 def render_new_pair(pair: NewPair) -> str:
-    """The whole file."""
+    """Return the text of the new pair's cluster.toml."""
     disks = {f"disks.{toml_key(node)}": disk.stable_name for node, disk in pair.disks.items()}
     asks, witness = any(one.sudo_asks for one in pair.servers), pair.protection.witness
     tables = [
@@ -118,7 +118,8 @@ def _tables_if_one_serves(pair: NewPair) -> Iterator[str]:
 
 
 def _tables_if_both_serve(pair: NewPair) -> Iterator[str]:
-    """The size is a number, because only that can be raised. The share has a folder, so that others fit beside it."""
+    """Yield the tables for a pair in which both servers serve. The size is a number, because only a number can be
+    raised. The share has a folder, so that other shares fit beside it."""
     is_virtual, mib = any(one.is_virtual for one in pair.servers), pair.share_kib // MIB
     group = _unused_group(pair, "vg_files")
     yield _resource_table(pair, ping_timeout=PING_TIMEOUT_IF_VIRTUAL if is_virtual else 0)
@@ -155,7 +156,8 @@ def _share_table(pair: NewPair, **keys: Value) -> str:
 
 
 def _unusual_ssh_port(server: Hardware) -> int:
-    """0 if sshd listens on port 22, which is the only port of `address_on_nodes`."""
+    """Return sshd's port, or 0 if it is unknown or sshd listens on port 22, which is the only port of
+    `address_on_nodes`."""
     return 0 if SSH_PORT in server.ssh_ports else next(iter(server.ssh_ports), 0)
 
 
@@ -180,7 +182,7 @@ def _table(heading: str, /, **keys: Value) -> str:
 
 
 def _assignments(**keys: Value) -> Iterator[str]:
-    """An empty value is left out."""
+    """Yield a TOML assignment for each key. An empty value is left out."""
     for key, value in keys.items():
         if value:
             yield f"{key} = {toml_value(value)}"
@@ -196,7 +198,7 @@ def _remarks_on_disk(node: str, disk: FoundDisk) -> Iterator[str]:
 
 
 def remarks_on(pair: NewPair) -> Iterator[str]:
-    """What is weaker or goes further than its owner may expect."""
+    """Yield a remark on each point in which the new pair is weaker, or `up` goes further, than the owner may expect."""
     if not has_own_cards(pair.servers, pair.replication, pair.clients):
         yield "The copy shares the clients' network. A cable of its own between the servers is faster and safer."
     for server in pair.servers:

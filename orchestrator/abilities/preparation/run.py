@@ -30,8 +30,9 @@ WAYS_ON = {
 async def prepare_servers(
     remote: NodeScriptRunner, journal: Journal, holder: str, run_id: str, watch: ProgressListener
 ) -> tuple[int, tuple[str, ...]]:
-    """Returns how many steps were sent, and warnings. A failure is only a warning if the pair has data, because that
-    pair must still start. Raises RefusedError, StepFailedError, LeaseHeldError and JournalError."""
+    """Carry out the steps of [prepare], and return how many were sent, and warnings. A failure is only a warning if the
+    pair has data, because that pair must still start. Raises RefusedError, StepFailedError, LeaseHeldError and
+    JournalError."""
     config = remote.config
     plan = await read_preparation_plan(config, remote.transport)
     if plan.refused is not None:

@@ -27,7 +27,7 @@ class PrepareSection:
     stays in `/etc/sudoers.d/orchestrate` until you remove it. Values: boolean."""
 
     def problems(self, volumes: Mapping[str, str]) -> Iterator[str]:
-        """`volumes`: the first resource's disk on each node with storage."""
+        """Yield the mistakes in `disks`. `volumes`: the first resource's disk on each node with storage."""
         for node, disk in self.disks.items():
             if node not in volumes:
                 yield f"prepare.disks: {node} is no node with storage"

@@ -20,8 +20,9 @@ from states.model.state_enums import Layer
 
 @frozen
 class ArchiveRoom:
-    """Bytes: `disk` of the volumes that are saved; `own` and `theirs` of the blocks that the victim and the survivor
-    have changed. `files`: None if they were not listed. `image`, `changed_parts`: as in VictimSaver."""
+    """An estimate of the room that a victim's archive needs. Bytes: `disk` of the volumes that are saved; `own` and
+    `theirs` of the blocks that the victim and the survivor have changed. `files`: None if they were not listed.
+    `image`, `changed_parts`: as in VictimSaver."""
 
     resource: str
     victim: str
@@ -34,7 +35,8 @@ class ArchiveRoom:
 
     @classmethod
     def of_victim(cls, facts: ClusterFacts, found: SplitBrainAssessment, victim: str) -> ArchiveRoom:
-        """From DRBD's counters. A side that is down has none: its changes count when they are saved."""
+        """Estimate the room from DRBD's counters. A side that is down has no counters, so its changes count only when
+        they are saved."""
         own, theirs = sorted(found.sides, key=lambda side: side.node != victim)
         unchanged = {one.number for one in own.volumes if one.changed == 0}
         disk = max(
@@ -45,17 +47,17 @@ class ArchiveRoom:
 
     @property
     def saves_whole_disk(self) -> bool:
-        """Some files cannot be listed."""
+        """Whether the whole disk is saved, because some files cannot be listed."""
         return self.image and self.files is not None and bool(self.files.unmapped)
 
     @property
     def most_bytes(self) -> int:
-        """Enough for all files and all blocks."""
+        """The room that is enough for all files and all blocks."""
         return with_spare_room(2 * self.disk)
 
     @property
     def needed_bytes(self) -> int:
-        """If nothing can be compressed."""
+        """The room that the archive needs if nothing can be compressed."""
         changed = min(self.own + self.theirs, self.disk)
         listed = self.files is None or not self.files.unmapped
         own_only = listed and not self.image and self.disk > LARGE_DISK_BYTES
@@ -80,7 +82,7 @@ class ArchiveRoom:
         return [(options, size) for options, size in ways if 2 * size <= self.needed_bytes]
 
     def describe(self) -> str:
-        """The room in words."""
+        """Describe the needed room, and the options that reduce it."""
         why = ", because files cannot be listed and the whole disk is saved" if self.saves_whole_disk else ""
         more = ", and room for the changed files" if self.files is None and self.own else ""
         ways = "".join(f"; with {options} {format_size(size / 1024)}" for options, size in self.smaller_ways())
@@ -90,8 +92,8 @@ class ArchiveRoom:
 def refuse_if_mount_hides_archives(
     folder: Path, mounts: Mapping[str, str], own_node: NodeFacts, victims: Collection[str]
 ) -> None:
-    """For a command that is typed on a node. Raises RefusedError if the folder lies in a file system that is not
-    mounted there during the save. `mounts`: as `Config.mounts`."""
+    """Raise RefusedError if the archives' folder lies in a file system that is not mounted on this node during the
+    save. This is for a command that is typed on a node. `mounts`: as `Config.mounts`."""
     for name, mount in mounts.items():
         stays_mounted = own_node.name not in victims and own_node.layer(f"mount {name}").state is Layer.UP
         if not stays_mounted and folder.resolve().is_relative_to(Path(mount).resolve()):
@@ -101,7 +103,8 @@ def refuse_if_mount_hides_archives(
 
 
 def refuse_if_archives_do_not_fit(rooms: list[ArchiveRoom], folder: Path) -> None:
-    """Raises RefusedError (save-before-discard), and SaveFailedError for a folder that cannot be asked."""
+    """Raise RefusedError (save-before-discard) if the folder has too little room for the archives. Raises
+    SaveFailedError if its free room cannot be read."""
     needed, free = sum(one.needed_bytes for one in rooms), free_bytes(folder)
     if needed <= free:
         return

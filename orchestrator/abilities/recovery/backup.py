@@ -57,8 +57,9 @@ RUN_IN_FOLDER = 'cd "$1" || exit; export ORCHESTRATE_BACKUP="$1"; shift; exec "$
 
 @frozen
 class BackupRequest:
-    """`node`: where the snapshot is taken; "" for the node that suits best. `size`: bytes of each snapshot; None: as much as is free
-    and can be of use. `freeze_seconds`: for which clients may wait."""
+    """A request to run a command on a snapshot of a resource. `node`: where the snapshot is taken; "" for the node that
+    suits best. `size`: bytes of each snapshot; None: as much as is free and can be of use. `freeze_seconds`: for which
+    clients may wait."""
 
     resource: str
     command: tuple[str, ...]
@@ -69,8 +70,9 @@ class BackupRequest:
 
 @frozen
 class BackupOutcome:
-    """`code`, `complaint`: the command's exit code, and the end of its stderr. `frozen_seconds`: None if nothing was
-    mounted. `used_percent`: of the fullest snapshot; None if one has overflowed."""
+    """The result of a command that has run on a snapshot. `code`, `complaint`: the command's exit code, and the end of
+    its stderr. `frozen_seconds`: None if nothing was mounted. `used_percent`: of the fullest snapshot; None if one has
+    overflowed."""
 
     node: str
     code: int
@@ -88,12 +90,13 @@ class SnapshotDisk(NodeDisk):
 
     @property
     def volume_key(self) -> str:
-        """Another one than a recovery's, so that neither removes the view of the other."""
+        """The key of the volume's view. It differs from a recovery's key, so that neither removes the view of the
+        other."""
         return f"{super().volume_key}@backup"
 
     @property
     def backing_disk(self) -> str:
-        """See NodeDisk."""
+        """The snapshot, which the view shows in place of the disk."""
         return self.snapshot
 
 
@@ -108,7 +111,7 @@ class BackupNode:
     has_begun: bool = False
 
     def disks(self) -> list[SnapshotDisk]:
-        """One for each volume."""
+        """Return a SnapshotDisk for each volume of the resource."""
         numbers = volume_numbers(self.remote.config, self.resource, self.node)
         return [SnapshotDisk(self.remote, self.node, self.resource, volume=number) for number in numbers]
 
@@ -125,15 +128,15 @@ class BackupNode:
 
     @property
     def shell(self) -> NodeShell:
-        """With the functions of `backup.sh`."""
+        """A shell on the node with the functions of `backup.sh`."""
         return NodeShell(self.remote.transport, self.node, self._script())
 
     async def call(self, what: str, *call: str, stdin: bytes | None = None) -> str:
-        """See NodeShell."""
+        """Call a function of `backup.sh` on the node, and return its output. See NodeShell."""
         return await self.shell.call(what, *call, stdin=stdin)
 
     async def leave_to(self, pid: int) -> None:
-        """See ConsistentView."""
+        """Have the node keep the snapshots for as long as the process `pid` runs there. See ConsistentView."""
         asks = self._script("alone", "is_valid", str(len(self.disks())))
         await self.call("keep the snapshot", "alone", "leave_to", str(pid), stdin=asks.encode())
         self.has_begun = False
@@ -152,7 +155,8 @@ class BackupNode:
             over = owner
 
     async def renew_forever(self) -> None:
-        """A renewal that fails needs no answer: the node gives up by itself, and the next call says so."""
+        """Renew the backup on the node regularly, once it has begun. A failed renewal is ignored, because the node then
+        gives up by itself, and the next call says so."""
         while True:
             await anyio.sleep(RENEW_SECONDS)
             if self.has_begun:
@@ -178,7 +182,7 @@ class ConsistentView:
 
     @property
     def node(self) -> str:
-        """The node that has it."""
+        """The node that has the view."""
         return self._holder.node
 
     @property
@@ -188,7 +192,8 @@ class ConsistentView:
 
     @property
     def validity_check(self) -> tuple[str, ...]:
-        """After `leave_to`: a command for that process, which ends with 0 if all that it has read so far is right."""
+        """A command that exits with 0 if all that was read from the view so far is right. It is for the process that
+        got the view through `leave_to`."""
         return "sh", f"{FOLDER}-notes/{self._holder.resource}/is-valid"
 
     async def leave_to(self, pid: int) -> None:
@@ -196,7 +201,8 @@ class ConsistentView:
         await self._holder.leave_to(pid)
 
     async def used_percent(self) -> float | None:
-        """Of the fullest snapshot. None if one has overflowed, so that what was read from it does not count."""
+        """Return how full the fullest snapshot is. Return None if one has overflowed, so that what was read from it
+        does not count."""
         said = await self._holder.call("check the snapshot", "alone", "fullness")
         return _fullest_percent(said, len(self._holder.disks()))
 
@@ -205,7 +211,8 @@ class ConsistentView:
 async def _guarded_nodes(
     remote: NodeScriptRunner, resource: str, holder: str, watch: ProgressListener
 ) -> AsyncIterator[dict[str, BackupNode]]:
-    """Every node with a copy. Those that have begun are renewed meanwhile, and ended on every way out."""
+    """Yield a BackupNode for each storage node. Those that have begun are renewed during the block, and ended on every
+    way out."""
     nodes = {name: BackupNode(remote, name, resource, holder) for name in remote.config.storage_nodes}
     errors: list[Exception] = []
     try:
@@ -247,8 +254,9 @@ async def consistent_view(
     size: int | None = None,
     freeze_seconds: int | None = None,
 ) -> AsyncIterator[ConsistentView]:
-    """The arguments are those of BackupRequest. `freeze_seconds` is None for a command without --freeze. Raises
-    RefusedError, LeaseHeldError and StepFailedError."""
+    """Take a snapshot of a resource, and yield its file systems, mounted read-only, for the length of the block. The
+    arguments are those of BackupRequest. `freeze_seconds` is None for a command without --freeze. Raises RefusedError,
+    LeaseHeldError and StepFailedError."""
     wanted = remote.config.wanted_resource_state(resource)
     async with _guarded_nodes(remote, resource, holder, watch) as nodes:
         async with hold_lease(remote, holder, watch) as (_, facts):
@@ -283,7 +291,7 @@ def _freeze_limit_and_advice(typed: int | None) -> tuple[int, str]:
 
 
 async def look_again(remote: NodeScriptRunner, facts: ClusterFacts) -> ClusterFacts:
-    """At the nodes that have answered."""
+    """Look again at the nodes that have answered before, and return the new facts."""
 
     async def look_at(name: str) -> NodeFacts:
         return (await remote.look_at_node(name)).facts if facts.node(name).reachable else facts.node(name)
@@ -298,7 +306,8 @@ async def run_backup(
     watch: ProgressListener,
     write: Callable[[bytes], Awaitable[None]],
 ) -> BackupOutcome:
-    """`write` gets the command's stdout. Raises RefusedError, LeaseHeldError, StepFailedError, and what `write` does."""
+    """Take a snapshot, run the request's command in it, and remove the snapshot. `write` gets the command's stdout.
+    Raises RefusedError, LeaseHeldError, StepFailedError, and what `write` does."""
     async with consistent_view(
         remote,
         request.resource,
@@ -317,7 +326,8 @@ async def run_backup(
 
 @asynccontextmanager
 async def _explaining_a_full_pool(chosen: BackupNode, disks: list[SnapshotDisk]) -> AsyncIterator[None]:
-    """The node ends a backup by itself before a thin pool runs full, and whatever is under way then fails."""
+    """Explain a failure in the block if a full thin pool has caused it. The node ends a backup by itself before a thin
+    pool runs full, and whatever is under way then fails."""
     try:
         yield
     except StepFailedError as error:
@@ -329,7 +339,7 @@ async def _explaining_a_full_pool(chosen: BackupNode, disks: list[SnapshotDisk])
 
 
 def _choose_node(remote: NodeScriptRunner, facts: ClusterFacts, wanted: WantedResource, named: str) -> str:
-    """Raises RefusedError if its copy will not do."""
+    """Choose the node that takes the snapshot. Raises RefusedError if that node's copy is unfit for a backup."""
     node = named or node_for_backup(facts, wanted)
     if (refused := refuse_backup(facts, wanted, node)) is None:
         return node
@@ -369,7 +379,8 @@ async def _plan_snapshots(chosen: BackupNode, size: int | None) -> tuple[list[Sn
 
 
 def _why_pool_lacks_room(said: str, wanted: int) -> str:
-    """`said`: by `watch_pool`. Empty if the pool has room, and at least `wanted` bytes."""
+    """Say why a thin pool has no room for a snapshot, or return "" if it has more than `wanted` bytes. `said`: the
+    output of `watch_pool`."""
     found = re.fullmatch(r"\s*(\d+) +(\d+\.\d+) +(\d+\.\d+)\s*", said)
     if found is None:
         return "does not say how full it is"
@@ -402,7 +413,8 @@ async def _first_with_mounts(primaries: list[BackupNode]) -> tuple[BackupNode | 
 async def _mount_snapshots(
     chosen: BackupNode, disks: list[SnapshotDisk], needed: set[str], watch: ProgressListener
 ) -> dict[str, str]:
-    """Returns the path of each folder. `needed`: the folders of the file systems that the Primary has mounted."""
+    """Mount the snapshots, and return the path of each folder. `needed`: the folders of the file systems that the
+    Primary has mounted."""
     views: dict[str, str] = {}
     left_out: list[str] = []
     for disk in disks:
@@ -437,7 +449,8 @@ async def _run_command(
 
 
 def _fullest_percent(said: str, snapshots: int) -> float | None:
-    """None unless all snapshots are valid. The fifth letter of LVM's attributes is `a` for those."""
+    """Return how full the fullest snapshot is, or None unless all snapshots are valid. The fifth letter of LVM's
+    attributes is `a` for a valid one."""
     used = re.findall(r"^\s*[sV]...a\S* +([0-9.]+)\s*$", said, re.MULTILINE)
     return max(map(float, used)) if len(used) == snapshots else None
 

@@ -51,8 +51,8 @@ compares no more than this."""
 async def exact_file_report(
     remote: NodeScriptRunner, request: InspectionRequest, victim_extents: Extents, survivor_extents: Extents
 ) -> FileReport:
-    """The files that differ, from each side's complete bitmap. The victim's DRBD is down or a Secondary with nothing
-    mounted; the survivor may be mounted and in use (its bitmap was written under a frozen file system).
+    """Report the files that differ, from each side's complete bitmap. The victim's DRBD is down or a Secondary with
+    nothing mounted; the survivor may be mounted and in use (its bitmap was written under a frozen file system).
 
     Only blocks that really differ count: a journal's replay and a crash mark thousands that nobody changed. What cannot
     be looked into (no file system known, a tree that hangs) is said in `unmapped`, never raised. Raises StepFailedError
@@ -63,11 +63,11 @@ async def exact_file_report(
 
 
 async def approximate_file_report(remote: NodeScriptRunner, request: InspectionRequest) -> FileReport:
-    """The same before anything is stopped: both sides may be mounted and in use, nothing is frozen and nothing is
-    flushed.
+    """Report the files that differ, before anything is stopped. Both sides may be mounted and in use, and nothing is
+    frozen or flushed.
 
     The bitmaps are read as they are on disk, which on 8.4 is how they were when the link was lost: files may be
-    missing, and `approximate_file_report` says so. A tree that hangs is said in `unmapped`. Raises as
+    missing, and the report's `approximate` says so. A tree that hangs is said in `unmapped`. Raises as
     `exact_file_report`. Of a resource with several volumes all are looked into, unless the request names one.
     """
     volumes = volume_numbers(remote.config, request.resource, request.victim)
@@ -86,8 +86,8 @@ async def approximate_file_report(remote: NodeScriptRunner, request: InspectionR
 
 
 async def remove_inspection_mounts(remote: NodeScriptRunner, request: InspectionRequest) -> None:
-    """Take down what an interrupted run may have left on either node. Before the victim is connected; harmless if there
-    is nothing. Raises StepFailedError."""
+    """Remove the views that an interrupted run may have left on either node. Call this before the victim is connected.
+    It is harmless if nothing was left. Raises StepFailedError."""
     await run_concurrently(
         *(NodeDisk.from_request(remote, request, node).remove_views for node in (request.victim, request.survivor))
     )
@@ -97,7 +97,8 @@ async def remove_inspection_mounts(remote: NodeScriptRunner, request: Inspection
 async def open_both_disks(
     remote: NodeScriptRunner, request: InspectionRequest, patience: int = STALL_SECONDS
 ) -> AsyncIterator[tuple[NodeDisk, NodeDisk]]:
-    """Both sides opened and walked; closed on the way out, also when cancelled."""
+    """Open the disks of the victim and the survivor, list their files, and yield both. Their views are removed on the
+    way out, also after a cancellation."""
     both = tuple(NodeDisk.from_request(remote, request, node, patience) for node in (request.victim, request.survivor))
 
     async def open_and_walk(site: NodeDisk) -> None:
@@ -113,7 +114,8 @@ async def open_both_disks(
 
 
 async def _read_on_disk_bitmap(site: NodeDisk, peer: int) -> Extents:
-    """As it can be read beside a running DRBD: behind the times on a Primary. `peer`: the other side's node-id."""
+    """Read the bitmap from the disk while DRBD runs. On a Primary, that bitmap lags behind. `peer`: the other side's
+    node-id."""
     try:
         said = gunzip(await site.pull_large_output(("bitmap_on_disk", site.volume_name), DUMP_SECONDS))
         return (await to_thread.run_sync(parse_metadata_dump, decode_and_sanitize(said), peer)).extents
@@ -171,9 +173,9 @@ def _build_file_report(
 
 @frozen
 class _BlockComparison:
-    """What was seen of the contents of blocks. `differ`: the two sides have different ones. `replayed`: of a node that
-    is viewed, those that its journal's replay has put in place: the node wrote them, and no bitmap has them. `unseen`:
-    not read."""
+    """The result of comparing the contents of blocks. `differ`: the blocks whose contents differ between the sides.
+    `replayed`: for a node with a view, the blocks that its journal's replay has put in place. The node wrote them, and
+    no bitmap has them. `unseen`: the blocks that were not read."""
 
     differ: Extents
     replayed: dict[str, Extents]
@@ -183,7 +185,8 @@ class _BlockComparison:
     async def from_both_nodes(
         cls, victim: NodeDisk, survivor: NodeDisk, marked: Extents, *, exact: bool
     ) -> _BlockComparison:
-        """Ask both sides. Unseen if one cannot say."""
+        """Compare the marked blocks of both sides. Raises CannotInspectError if a side cannot read them, or if they are
+        too many for a report that is not exact."""
         unseen = Extents.from_runs([(0, max(victim.hidden, survivor.hidden) // BLOCK_BYTES)])
         if marked.block_count > MANY_BLOCKS:
             owned = await to_thread.run_sync(owned_blocks, [*victim.trees.values(), *survivor.trees.values()], marked)
@@ -201,12 +204,14 @@ class _BlockComparison:
         return cls(differ, replayed, unseen)
 
     def blocks_changed_by(self, site: NodeDisk, marked: Extents) -> Extents:
-        """What this side has changed: marked or replayed, and not as the other side has it."""
+        """Return the blocks that this side has changed: those that are marked or replayed and differ from the other
+        side, and those that are marked and were not read."""
         return ((marked | self.replayed.get(site.node, Extents())) & self.differ) | (marked & self.unseen)
 
 
 async def _find_differing_blocks(left: tuple[NodeDisk, str], right: tuple[NodeDisk, str], blocks: Extents) -> Extents:
-    """Which blocks are not the same there and there: first in pieces of many, for most are the same."""
+    """Return the blocks that differ between `left` and `right`. Pieces of many blocks are compared first, because most
+    blocks are the same."""
     for unit in (COARSE_COMPARE_BLOCKS, 1):
         found: list[BlockRun] = []
         for some in blocks.in_portions(DIGEST_BATCH_BLOCKS):
@@ -232,14 +237,14 @@ async def _fetch_both_digests(
 
 
 def blocks_with_other_digest(blocks: Extents, unit: int, one: list[bytes], other: list[bytes]) -> Extents:
-    """Those of `blocks` whose pieces of `unit` blocks have different digests. Pure."""
+    """Return the blocks whose piece of `unit` blocks has different digests in the two lists. Pure."""
     numbers = (block for first, count in blocks.runs for block in range(first, first + count))
     return Extents.from_runs((block, 1) for at, block in enumerate(numbers) if one[at // unit] != other[at // unit])
 
 
 def _differing_inode_blocks(victim: NodeDisk, survivor: NodeDisk) -> Extents:
-    """The inodes' own blocks of names that are not the same on both sides: a change that is only in a journal is in no
-    bitmap."""
+    """Return the inode blocks of the names that differ between the sides, on GFS2 only. They are needed because no
+    bitmap has a change that is only in a journal."""
     found = []
     for volume in victim.trees.keys() & survivor.trees.keys():
         if victim.mounted[volume].kind != "gfs2":  # elsewhere inodes share their blocks

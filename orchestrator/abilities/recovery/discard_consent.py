@@ -29,8 +29,8 @@ class OperatorChoice:
 def decide_consents(
     goal: Goal, facts: ClusterFacts, found: tuple[SplitBrainAssessment, ...], said: OperatorChoice, *, one: bool
 ) -> tuple[Consent, ...]:
-    """The consent for each resource that is split, or whose recovery has begun. Raises RefusedError if a human has to
-    decide."""
+    """Return the consent for each resource that is split, or whose recovery has begun. Raises RefusedError if a human
+    has to decide."""
     consents = []
     for each in found:
         if each.agreed is not None and _is_consent_still_wanted(each, each.agreed, said.victim):
@@ -89,8 +89,8 @@ def _not_split_refusal(each: SplitBrainAssessment) -> Refused:
 
 
 def _new_consent(goal: Goal, facts: ClusterFacts, each: SplitBrainAssessment, said: OperatorChoice) -> Consent:
-    """A new consent: without a human if one side has changed nothing, else from an operator who has seen this very
-    state."""
+    """Make a new consent. It needs no human if one side has changed nothing. Otherwise it needs an operator who has
+    seen exactly this state."""
     what = f"recover {each.resource}"
     by = NOTHING_CHANGED if said.victim is None and each.harmless is not None else said.by
     chosen = said.victim or each.harmless

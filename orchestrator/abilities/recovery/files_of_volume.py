@@ -26,9 +26,9 @@ UNKNOWN_FOLDER = SavedRights(0, 0, 0o700, doubt=Reason.FOLDER_NOT_SAVED)
 
 @define
 class FilesOfVolume:
-    """Implements FileSource. `volume`: VG/LV, or "" for a file system directly on DRBD. `prefix`: the folder that its
-    files have in the archive. `folders`: those whose rights are known. `removed_names`: so many the victim had deleted
-    or renamed."""
+    """The saved files of one file system, as a FileSource. `volume`: VG/LV, or "" for a file system directly on DRBD.
+    `prefix`: the folder that its files have in the archive. `folders`: those whose rights are known. `removed_names`:
+    how many names the victim had deleted or renamed."""
 
     saved: SavedFiles
     volume: str
@@ -39,11 +39,12 @@ class FilesOfVolume:
     _members: dict[str, tarfile.TarInfo] = Factory(dict)
 
     def folder(self, path: str) -> SourceFile:
-        """See FileSource."""
+        """Return the saved folder at `path`, or one for root alone if its rights are not known. See FileSource."""
         return self.folders.get(path) or SourceFile(FileKind.FOLDER, (path,), UNKNOWN_FOLDER, None)
 
     def read(self, files: Sequence[SourceFile]) -> Iterator[Pieces]:
-        """See FileSource. Raises StepFailedError if the archive is damaged."""
+        """Yield the data of each of these files from the archive. See FileSource. Raises StepFailedError if the archive
+        is damaged."""
         with open_tar(self.saved.tar) as tar:
             for file in files:
                 path = file.paths[0]
@@ -57,7 +58,7 @@ class FilesOfVolume:
             yield from _pieces_of(tar, self._members[path])
 
     def without_acls(self) -> FilesOfVolume:
-        """The same, if the ACLs were hidden when the files were saved."""
+        """Return a copy in which all rights are doubted, for files whose ACLs were hidden when they were saved."""
 
         def doubted(file: SourceFile) -> SourceFile:
             return evolve(file, rights=evolve(file.rights, doubt=file.rights.doubt or Reason.ACLS_NOT_SAVED))
@@ -66,11 +67,12 @@ class FilesOfVolume:
         return evolve(self, files=[doubted(one) for one in self.files], folders=folders)
 
     def path_of(self, name: str) -> str | None:
-        """Below the mount; None if this name of the archive belongs to another file system."""
+        """Return the path below the mount for a name in the archive, or None if the name belongs to another file
+        system."""
         return name[len(self.prefix) + 1 :] if f"{name}/".startswith(f"{self.prefix}/") else None
 
     def add(self, file: SourceFile, member: tarfile.TarInfo | None = None) -> None:
-        """`member`: has its data."""
+        """Add a file. `member`: the member of the tar archive that has its data."""
         self.files.append(file)
         if file.kind is FileKind.FOLDER:
             self.folders[file.paths[0]] = file
@@ -79,8 +81,8 @@ class FilesOfVolume:
 
 
 def read_saved_files(saved: SavedFiles, volume_name: str, progress: Progress) -> list[FilesOfVolume]:
-    """Reads the whole tar archive, and compares its checksums. `volume_name`: r0, or r0/1 for one of several volumes.
-    Raises StepFailedError if it is damaged."""
+    """Return the saved files of each file system. This reads the whole tar archive, and compares its checksums.
+    `volume_name`: r0, or r0/1 for one of several volumes. Raises StepFailedError if the archive is damaged."""
     try:
         names = sorted({str(change["volume"]) for change in saved.changes})
         volumes = [FilesOfVolume(saved, name, name or volume_name) for name in names]
@@ -103,7 +105,8 @@ def _find(volumes: list[FilesOfVolume], name: str) -> tuple[FilesOfVolume, str]:
 
 
 def _add_folders_above(saved: SavedFiles, volumes: list[FilesOfVolume]) -> None:
-    """Archives of earlier releases know only the owner and mode of these, and only if the survivor had changed them."""
+    """Add the folders above the saved files, with their rights. Archives of earlier releases know only the owner and
+    mode of these folders, and only if the survivor had changed them."""
     by_name = {one.volume: one for one in volumes}
     for change in saved.changes:
         volume, stat = by_name[change["volume"]], change["victim"]
@@ -148,7 +151,8 @@ def _kind_of(member: tarfile.TarInfo) -> FileKind:
 
 
 def _times_of(member: tarfile.TarInfo) -> tuple[int, int]:
-    """`member.mtime` is a float, which has no nanoseconds."""
+    """Return a member's access and modification times in nanoseconds. `member.mtime` is a float, which has no
+    nanoseconds."""
     changed = member.pax_headers.get("mtime", str(member.mtime))
     accessed = member.pax_headers.get("atime", changed)
     return int(Decimal(accessed) * NANOSECONDS_PER_SECOND), int(Decimal(changed) * NANOSECONDS_PER_SECOND)
@@ -180,7 +184,8 @@ def _data_ranges(member: tarfile.TarInfo) -> list[tuple[int, int]]:
 
 
 def _pieces_of(tar: tarfile.TarFile, member: tarfile.TarInfo) -> Iterator[tuple[int, bytes]]:
-    """Without its holes. It only seeks forward, because gzip would begin again otherwise."""
+    """Yield a member's data without its holes, each piece with its offset. This only seeks forward, because gzip would
+    otherwise start again from the beginning."""
     assert tar.fileobj is not None  # noqa: S101 - the archive is open
     tar.fileobj.seek(member.offset_data)
     for offset, length in _data_ranges(member):

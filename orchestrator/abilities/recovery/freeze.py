@@ -22,7 +22,7 @@ WHEN_LESS_BUSY = "type the same again when the nodes are less busy"
 
 
 def failure(what: str, seen: str, then: str) -> StepFailedError:
-    """With the three parts of a message."""
+    """Return an error whose message says what is wrong, what was seen, and what to do next."""
     return StepFailedError(f"{what}.\n  seen: {seen}\n  next: {then}")
 
 
@@ -35,7 +35,8 @@ class NodeShell:
     script: str
 
     async def call(self, what: str, *call: str, limit: float = 180.0, stdin: bytes | None = None) -> str:
-        """What a function prints. Raises StepFailedError, which says that the node could not `what`."""
+        """Call a function of the script, and return what it prints. Raises StepFailedError, which says that the node
+        could not `what`."""
         argv = ("sh", "-c", f"{self.script}\n{shlex.join(call)}")
         outcome = await self.transport.run(Command(self.node, argv, CommandEffect.IDEMPOTENT, limit, stdin=stdin))
         if not isinstance(outcome, CommandExited):
@@ -51,8 +52,9 @@ class NodeShell:
 async def while_frozen(
     primary: NodeShell, mounts: Sequence[str], limit: int, take: Callable[[], Awaitable[object]], then: str
 ) -> float:
-    """Returns the seconds for which the mounts were frozen. The node thaws by itself after `limit` seconds, and that
-    raises StepFailedError with the advice `then`. After any error, the caller should call `thaw`."""
+    """Freeze the mounts, run `take`, thaw them, and return the seconds for which they were frozen. The node thaws by
+    itself after `limit` seconds, and that raises StepFailedError with the advice `then`. After any error, the caller
+    should call `thaw`."""
     await primary.call("freeze its file system", "freeze", str(limit), *mounts, limit=600.0)
     await take()
     *verdicts, times = (await primary.call("thaw its file system", "thaw")).splitlines() or [""]

@@ -35,8 +35,8 @@ GZIP_WINDOW = 31
 
 @frozen
 class LargeFile:
-    """`data`: its sectors that are no hole. `saved`: those of them that the archive has; the survivor's file had the
-    others, too. `layout_sha256`: of the size and both lists. `mtime`: nanoseconds."""
+    """A large file in an archive. `data`: its sectors that are no hole. `saved`: those of them that the archive has;
+    the survivor's file had the others, too. `layout_sha256`: of the size and both lists. `mtime`: nanoseconds."""
 
     number: int
     size: int
@@ -52,7 +52,7 @@ class LargeFile:
 
     @property
     def needs_base(self) -> bool:
-        """Only its changed parts were saved."""
+        """Whether only the changed parts were saved, so that the survivor's file is needed to complete this file."""
         return self.saved != self.data
 
     def path_in(self, archive: Path) -> Path:
@@ -60,17 +60,18 @@ class LargeFile:
         return archive / LARGE_FOLDER / f"{self.number:d}.gz"
 
     def with_layout_checksum(self) -> LargeFile:
-        """The checksums of the sectors do not show where these belong."""
+        """Return a copy with `layout_sha256` set. The checksums of the sectors do not show where the sectors belong."""
         layout = json.dumps([self.size, self.data.runs, self.saved.runs])
         return evolve(self, layout_sha256=hashlib.sha256(layout.encode()).hexdigest())
 
     def as_json(self) -> dict[str, Any]:
-        """For `files.json`."""
+        """Return this file's entry for `files.json`."""
         return {**asdict(self, recurse=False), "data": self.data.runs, "saved": self.saved.runs}
 
     @classmethod
     def from_json(cls, found: dict[str, Any]) -> LargeFile:
-        """Raises ValueError, KeyError or TypeError for anything that `as_json` did not write."""
+        """Build a large file from its entry in `files.json`. Raises ValueError, KeyError or TypeError for anything that
+        `as_json` did not write."""
         numbers = {key: int(found[key]) for key in ("number", "size", "mode", "user", "group", "mtime")}
         made = cls(**{**found, **numbers, **{key: Extents.from_runs(found[key]) for key in ("data", "saved")}})
         if made != made.with_layout_checksum():
@@ -129,7 +130,7 @@ async def _download_chosen_parts(site: NodeDisk, path: Path, told: ProgressCallb
 
 
 def verify_large_file(large: LargeFile, archive: Path) -> None:
-    """Read what was saved. Raises StepFailedError if it is damaged."""
+    """Read the saved sectors, and compare their checksum. Raises StepFailedError if they are damaged."""
     for _ in saved_pieces(large, archive):
         pass
 
@@ -176,7 +177,8 @@ def _write_unless_zeros(target: IO[bytes], offset: int, piece: bytes) -> None:
 
 
 def saved_pieces(large: LargeFile, archive: Path) -> Iterator[tuple[int, bytes]]:
-    """Each with its offset in the file. The checksum is compared after the last one."""
+    """Yield the saved data in pieces, each with its offset in the file. The checksum is compared after the last
+    piece."""
     path, digest = large.path_in(archive), hashlib.sha256()
     try:
         with gzip.open(path) as packed:

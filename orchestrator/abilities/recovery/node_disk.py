@@ -58,7 +58,7 @@ DIGEST_BATCH_BLOCKS = 32768
 
 
 class CannotInspectError(Exception):
-    """Something cannot be looked into; the sentence why."""
+    """A disk or a file system cannot be inspected. The message says why."""
 
 
 class InspectionRequest(Protocol):
@@ -76,7 +76,7 @@ class InspectionRequest(Protocol):
 
     @property
     def survivor(self) -> str:
-        """The other one."""
+        """The node whose changes are kept."""
         ...
 
     @property
@@ -96,7 +96,8 @@ class MountedFileSystem:
 
 @define
 class NodeDisk:
-    """One side. `viewed`: its file systems are seen in a view of the backing disk, for none is mounted."""
+    """A resource's disk on one node, and the file systems on it. `viewed`: the file systems are seen in a view of the
+    backing disk, because none is mounted."""
 
     remote: NodeScriptRunner
     node: str
@@ -114,22 +115,22 @@ class NodeDisk:
     def from_request(
         cls, remote: NodeScriptRunner, request: InspectionRequest, node: str, patience: int = STALL_SECONDS
     ) -> NodeDisk:
-        """One of the two sides of a request."""
+        """Return the disk of one of the two nodes of a request."""
         return cls(remote, node, request.resource, patience=patience, volume=request.volume)
 
     @property
     def volume_name(self) -> str:
-        """What is looked into, as drbdadm and people call it."""
+        """The name of the volume, as drbdadm and people call it."""
         return drbdadm_volume_name(self.resource, self.volume)
 
     @property
     def volume_key(self) -> str:
-        """The same in names of files and devices on the node."""
+        """The name of the volume, as it appears in names of files and devices on the node."""
         return volume_key_for_paths(self.resource, self.volume)
 
     @property
     def volume_config(self) -> VolumePlacement:
-        """Its device and its disk."""
+        """The volume's DRBD device and backing disk."""
         return self.remote.config.resource_placement(self.resource, self.node).volume_by_number(self.volume)
 
     @property
@@ -138,14 +139,14 @@ class NodeDisk:
         return self.volume_config.disk
 
     async def run_shell_function(self, call: tuple[str, ...], limit: float = 60.0, stdin: bytes | None = None) -> bytes:
-        """What a function of `files.sh` prints. Unseen where it says no, StepFailedError where the node cannot be
-        asked."""
+        """Run a function of `files.sh`, and return what it prints. Raises CannotInspectError if the function fails, and
+        StepFailedError if the node cannot be asked."""
         command = Command(self.node, shell_function_argv(call), CommandEffect.IDEMPOTENT, limit, stdin=stdin)
         return self._stdout_or_raise(call[0], await self.remote.transport.run(command))
 
     async def pull_large_output(self, call: tuple[str, ...], limit: float) -> bytes:
-        """The same where it grows with the number of files: an answer to `ask` may have some MiB, and 100,000 names
-        have more."""
+        """Run a function of `files.sh` whose output can be large, and return that output. An ordinary answer is limited
+        to some MiB, and 100,000 names take more."""
         said = io.BytesIO()
         await self._pull_into_file(call, limit, said, MOST_TEXT)
         return said.getvalue()
@@ -188,7 +189,7 @@ class NodeDisk:
     # -- opening and closing -------------------------------------------------------------------------------------------
 
     async def find_mounts_or_make_view(self) -> None:
-        """Find what is mounted, or make a view. Afterwards `remove_views`, whatever came of it."""
+        """Find what is mounted, or make a view. Call `remove_views` afterwards, whatever the result was."""
         try:
             await self._find_mounted_file_systems()
             if self.mounted:
@@ -263,11 +264,13 @@ class NodeDisk:
         return "\n".join(lines) or "whole"
 
     def volume_folder_name(self, volume: str) -> str:
-        """What a volume's files are below, in a view and in what is saved of it: VG/LV, or `name` without LVM."""
+        """Return the folder that has a volume's files, in a view and in an archive: VG/LV, or `volume_name` without
+        LVM."""
         return volume or self.volume_name
 
     def view_device_path(self, part: str) -> str:
-        """`disk`: as it is; `all`: with journals replayed (a view only)."""
+        """Return the path of one of the view's devices. `part`: "disk" for the disk as it is, or "all" for the disk
+        with journals replayed (a view only)."""
         return f"/dev/mapper/orchestrate-view-{self.volume_key}:{part}"
 
     # -- looking -------------------------------------------------------------------------------------------------------
@@ -314,8 +317,8 @@ class NodeDisk:
         raise CannotInspectError(f"{what} on {self.node} could not be walked: {words}")
 
     async def block_digests(self, part: str, blocks: Extents, unit: int) -> list[bytes]:
-        """Of every `unit` blocks, one after the other as they are in `blocks`, what their contents are known by; `unit`
-        divides DIGEST_BATCH_BLOCKS. Unseen if the node cannot say it of every one."""
+        """Return a digest for every `unit` blocks, in the order of `blocks`. `unit` divides DIGEST_BATCH_BLOCKS. Raises
+        CannotInspectError unless the node returns all digests."""
         found: list[bytes] = []
         for portion in blocks.in_portions(DIGEST_BATCH_BLOCKS):
             table, at = [], 0
@@ -361,13 +364,14 @@ async def run_concurrently(
 
 
 def _folder_for_large_files() -> str | None:
-    """Where SQLite has its temporary files, too. /tmp is often in memory."""
+    """Return the folder for large temporary files, which is where SQLite has its own. /tmp is avoided, because it is
+    often in memory."""
     folders = (os.environ.get("TMPDIR", ""), "/var/tmp")  # noqa: S108 - the file gets no name there
     return next((folder for folder in folders if os.access(folder, os.W_OK | os.X_OK)), None)
 
 
 def shell_function_argv(call: tuple[str, ...]) -> tuple[str, ...]:
-    """The far-side shell that calls a function of `files.sh`."""
+    """Return the command line that calls a function of `files.sh` on a node."""
     return "sh", "-c", f"{SCRIPT}\n{shlex.join(call)}"
 
 
@@ -380,14 +384,15 @@ def describe_outcome(outcome: Outcome | None) -> str:
 
 
 def parse_inspection_mount_results(text: str) -> list[tuple[int, str, str]]:
-    """Of each volume its key, and type and mount point, or "hung", or "failed" and why."""
+    """Parse what `view` prints. Each volume gives its key, and then its type and mount point, or "hung", or "failed"
+    and the reason."""
     return [
         (int(key), kind, words) for key, kind, words in re.findall(r"^volume (\d+) (\w+) ?(.*)$", text, re.MULTILINE)
     ]
 
 
 def parse_mount_list(text: str) -> list[tuple[str, str, str, str]]:
-    """Type, mount point, device-mapper name ("" for the DRBD device itself) and table of each file system."""
+    """Parse the type, mount point, device-mapper name ("" for the DRBD device itself) and table of each file system."""
     found = []
     for part in re.split(r"^mounted ", text, flags=re.MULTILINE)[1:]:
         line, _, table = part.partition("\n")
@@ -399,7 +404,7 @@ def parse_mount_list(text: str) -> list[tuple[str, str, str, str]]:
 
 
 def lv_name_from_dm_name(mapped: str) -> str:
-    """ "VG/LV" of a device-mapper name: LVM doubles the dashes of a name."""
+    """Convert a device-mapper name to "VG/LV". LVM doubles the dashes within a name."""
     return re.sub(r"(?<!-)-(?!-)", "/", mapped, count=1).replace("--", "-")
 
 

@@ -81,7 +81,8 @@ class VictimPowerCycler:
     async def _wait_to_confirm_hang(
         self, facts: ClusterFacts, consent: Consent, tenure: LeaseHolder
     ) -> ClusterFacts | None:
-        """Wait. Returns the newest facts if the victim has hung long enough, None as soon as it no longer hangs."""
+        """Watch whether the victim goes on hanging. Return the newest facts if it has hung long enough, or None as soon
+        as it no longer hangs."""
         until = anyio.current_time() + HANG_SECONDS
         hung = hung_layer_names(self.goal, facts.node(consent.victim))
         self.watch.show_message(

@@ -73,12 +73,12 @@ def _is_record_of_pair(one: FileChange) -> bool:
 
 
 def _changes_of_users(changes: Sequence[FileChange]) -> Sequence[FileChange]:
-    """Without the pair's records, unless nothing else differs."""
+    """Return the changes without those to the pair's own records, unless nothing else differs."""
     return [one for one in changes if not _is_record_of_pair(one)] or changes
 
 
 def _print_remarks(report: FileReport, out: Console) -> None:
-    """What the table does not show."""
+    """Print the remarks on what the table does not show."""
     for node, blocks in report.internals:
         if blocks:
             out.print(
@@ -97,14 +97,14 @@ def _print_remarks(report: FileReport, out: Console) -> None:
 
 
 def _printable_path(one: FileChange) -> str:
-    """A name on one line, whatever is in it."""
+    """Return a file's path on one line, with unprintable characters escaped."""
     path = "/".join(part for part in (one.volume, one.path) if part) + ("/" if one.file_type == "d" else "")
     shown = f"{path} (there: {one.was})" if one.was else path or "/"
     return "".join(letter if letter.isprintable() else letter.encode("unicode_escape").decode() for letter in shown)
 
 
 def _stat_cells_of_both_sides(one: FileChange) -> tuple[str, str]:
-    """Size and time on both sides, and whatever else is not the same there."""
+    """Return a table cell for each side, with the size, the time, and whatever else differs."""
     mine, other = one.on_victim, one.on_survivor
     if mine is None or other is None:
         return _format_size_and_mtime(mine), _format_size_and_mtime(other)
@@ -127,8 +127,8 @@ def _format_size_and_mtime(entry: FileEntry | None, *, exact: bool = False) -> s
 
 
 def _format_timestamp(at: int, *, exact: bool) -> str:
-    """Nanoseconds since the epoch, to the second or to the last digit. A file system keeps years that no calendar
-    has."""
+    """Format nanoseconds since the epoch, to the second or with all digits. A time outside the years 1 to 9999, which a
+    file system can store, is shown in seconds."""
     if at // NANOSECONDS_PER_SECOND not in YEARS:
         return f"{at // NANOSECONDS_PER_SECOND} s after 1970"
     when = dt.datetime.fromtimestamp(at // NANOSECONDS_PER_SECOND, dt.UTC).strftime("%Y-%m-%d %H:%M:%S")

@@ -39,7 +39,7 @@ OWNER_ONLY_HINT = "To let others in, set the rights as usual: in Windows, or wit
 
 
 def put_back_lines(volume: PreparedVolume, placements: Sequence[Placement], *, done: bool) -> Iterator[str]:
-    """The names of each outcome, at most LISTED_NAMES of them."""
+    """Yield the lines of the report on one file system. Each outcome lists at most LISTED_NAMES names."""
     mount, source = volume.preview.mount, volume.saved.source
     yield f"{mount.path} on {mount.node}, files of {volume.saved.manifest.victim.node}:"
     for action, headings in HEADINGS.items():
@@ -61,7 +61,7 @@ def put_back_lines(volume: PreparedVolume, placements: Sequence[Placement], *, d
 
 
 def count_in_words(placements: Sequence[Placement]) -> str:
-    """Such as "2 files and 1 folder"."""
+    """Count the files and folders in words, such as "2 files and 1 folder"."""
     folders = sum(one.kind is FileKind.FOLDER for one in placements)
     counts = (len(placements) - folders, "file"), (folders, "folder")
     return " and ".join(f"{count} {word}{'s' * (count != 1)}" for count, word in counts if count) or "nothing"
@@ -80,7 +80,7 @@ def _printable(text: str) -> str:
 
 
 def put_back_as_json(volume: PreparedVolume, placements: Sequence[Placement]) -> dict[str, Any]:
-    """Of one file system."""
+    """Return the report on one file system in JSON form."""
     mount = volume.preview.mount
     return {
         "node": mount.node,

@@ -47,7 +47,7 @@ class SavedVolume:
 
     @property
     def workroom(self) -> str:
-        """The same for every copy of this archive, under whatever name."""
+        """The name of the workroom on the node. It is the same for every copy of this archive, under whatever name."""
         identity = f"{self.manifest.victim.identifiers} {self.manifest.data_sha256} {self.manifest.flushed}"
         return f"put-back-{hashlib.sha256(identity.encode()).hexdigest()[:16]}"
 
@@ -62,7 +62,8 @@ class PreparedVolume:
 
 
 def read_archive(config: Config, folder: Path, progress: Progress) -> list[SavedVolume]:
-    """Raises ConfigError for the archive of another cluster, NoSuchFileError, DamagedArchiveError and StepFailedError."""
+    """Read and check an archive, and return the saved files of each file system. Raises ConfigError for the archive of
+    another cluster, NoSuchFileError, DamagedArchiveError and StepFailedError."""
     several = VolumeArchives.from_folder(folder)
     archives = [one for one in several.opened_archives if one.manifest.files] if several else [Archive.open(folder)]
     if not archives:
@@ -83,7 +84,8 @@ def _resource_and_volume(manifest: Manifest) -> tuple[str, int]:
 
 
 def _require_own_archive(config: Config, manifest: Manifest) -> None:
-    """One of its two nodes may have been replaced since."""
+    """Raise ConfigError unless the archive belongs to this cluster. One of the archive's two nodes may have been
+    replaced since."""
     (resource, number), nodes = _resource_and_volume(manifest), (manifest.survivor.node, manifest.victim.node)
     known = [node for node in nodes if node in config.storage_nodes and resource in config.resource]
     if not known or all(one.number != number for one in config.resource_placement(resource, known[0]).volumes):
@@ -95,7 +97,7 @@ def _require_own_archive(config: Config, manifest: Manifest) -> None:
 
 
 def refuse_if_split(config: Config, facts: ClusterFacts, resource: str) -> None:
-    """Raises RefusedError, because the next recovery might discard the files again."""
+    """Raise RefusedError if the resource is in split brain, because the next recovery might discard the files again."""
     goal = config.build_goal(Direction.UP)
     if any(one.split for one in assess_resources(goal, facts, (resource,), frozenset())):
         advice = Advice("to repair that first", (PROGRAM, "recover-splitbrain", resource, "--plan"))
@@ -105,7 +107,8 @@ def refuse_if_split(config: Config, facts: ClusterFacts, resource: str) -> None:
 async def prepare(
     remote: NodeScriptRunner, facts: ClusterFacts, saved: SavedVolume, progress: Progress
 ) -> PreparedVolume:
-    """Changes nothing. Raises RefusedError if no node has the file system mounted, and StepFailedError."""
+    """Find the mount of a saved file system, and compare the saved files with it. Nothing is changed. Raises
+    RefusedError if no node has the file system mounted, and StepFailedError."""
     mount, kind = await find_mount(remote, facts, saved)
     source = saved.source
     if source.saved.rights is None and kind == "gfs2" and mount.has_acls:
@@ -116,7 +119,8 @@ async def prepare(
 
 
 async def find_mount(remote: NodeScriptRunner, facts: ClusterFacts, saved: SavedVolume) -> tuple[MountOnNode, str]:
-    """With the type of its file system. It is found by its device, so it need not be where it was."""
+    """Return the mount of a saved file system, and its type. The mount is found by its device, so it need not be where
+    it was."""
     resource, nodes = saved.resource, remote.config.storage_nodes
     for node in sorted(nodes, key=lambda node: node != saved.manifest.survivor.node):
         if not facts.node(node).reachable or facts.node(node).side(resource).role is not Role.PRIMARY:

@@ -1,4 +1,5 @@
-"""Why a job has failed. restic has exit codes for causes only from 0.17 on, and only for three, so its words are read."""
+"""Finds out why a job has failed. It reads restic's messages, because restic has exit codes for causes only from 0.17
+on, and only for three."""
 
 from __future__ import annotations
 
@@ -13,7 +14,7 @@ SHOWN_CHARACTERS = 300
 
 
 class Cause(Enum):
-    """The value is its name in JSON."""
+    """Why a job has failed. The value is the cause's name in JSON."""
 
     NOT_INSTALLED = "not-installed"
     NO_SNAPSHOT = "no-snapshot"
@@ -59,7 +60,7 @@ READING_STAGES = (Stage.SAMPLE, Stage.CHECK, Stage.RESTORE)
 
 
 def diagnose(failure: Failure) -> tuple[Cause, str]:
-    """The cause, and the line that shows it."""
+    """Return the cause of a failure, and the line of output that shows it."""
     lines = failure.said.splitlines() or [f"exit {failure.code}"]
     if failure.code == NOT_FOUND:
         return Cause.NOT_INSTALLED, lines[-1]

@@ -65,7 +65,8 @@ ACTIVITIES = {
 
 
 def explain_failure(kind: ProblemKind, work: str, failure: Failure, then: tuple[str, ...]) -> Problem:
-    """`work`: what has failed, as the subject of a sentence. `then`: the command that repeats it."""
+    """Turn a failure into a problem with its cause and advice. `work`: what has failed, as the subject of a sentence.
+    `then`: the command that repeats the work."""
     cause, seen = diagnose(failure)
     because, task = (words.format(node=failure.node) for words in EXPLANATIONS[cause])
     advice = Advice(command=then, first=ManualTask(ManualTaskKind.REPAIR_NODE, task, failure.node))
@@ -73,7 +74,7 @@ def explain_failure(kind: ProblemKind, work: str, failure: Failure, then: tuple[
 
 
 def describe_job(job: Job) -> str:
-    """Such as "nas02 backs up: 40 % of 2.0 TiB, 3 h left"."""
+    """Describe a job's progress, such as "nas02 backs up: 40 % of 2.0 TiB, 3 h left"."""
     share = f": {min(100 * job.done // job.total, 99)} % of {format_size(job.total / 1024)}" if job.total else ""
     left = f", {format_time_left(job.seconds_left)} left" if job.seconds_left else ""
     return f"{job.node} {ACTIVITIES.get(job.stage, 'opens the repository')}{share}{left}"
@@ -82,7 +83,8 @@ def describe_job(job: Job) -> str:
 def backup_problems(
     schedule: BackupSchedule, record: BackupRecord, job: Job | None, now: float, *, is_watched: bool
 ) -> Iterator[Problem]:
-    """`job`: one that runs, or else a restore that has failed. `is_watched`: a supervisor starts the backups."""
+    """Yield the problems with backups, trial restores and an unfinished restore. `job`: one that runs, or else a
+    restore that has failed. `is_watched`: a supervisor starts the backups."""
     if job is not None and job.restores:
         yield restore_problem(job)
         return
@@ -108,7 +110,7 @@ def _why_overdue(record: BackupRecord, job: Job | None) -> tuple[str, Advice]:
 
 
 def restore_problem(job: Job) -> Problem:
-    """A restore that runs, or that has failed."""
+    """Return the problem for a restore that runs or has failed."""
     if job.failure is not None:
         return explain_failure(RESTORE_UNFINISHED, "the restore of the backup", job.failure, UP)
     what = "no files are served until the backup is restored"

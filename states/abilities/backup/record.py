@@ -28,7 +28,8 @@ class Stage(Enum):
 
 @frozen
 class Failure:
-    """`code`: restic's exit code; 0 if something else has failed. `said`: lines without secrets."""
+    """A failure of a job or a call on a node. `code`: restic's exit code; 0 if something else has failed. `said`: lines
+    without secrets."""
 
     at: float
     node: str
@@ -38,14 +39,14 @@ class Failure:
 
     @classmethod
     def from_json(cls, found: dict[str, Any]) -> Failure:
-        """Raises ValueError, KeyError and TypeError."""
+        """Build a failure from its JSON form. Raises ValueError, KeyError and TypeError."""
         stage = Stage(found["stage"])
         return cls(_seconds(found["at"]), str(found["node"]), stage, int(found["code"]), str(found["said"]))
 
 
 @frozen
 class GoodBackup:
-    """`at`: when its snapshot was taken. `read_files`: those that were new or changed."""
+    """A backup that has succeeded. `at`: when its snapshot was taken. `read_files`: those that were new or changed."""
 
     at: float
     node: str
@@ -57,7 +58,8 @@ class GoodBackup:
 
 @frozen
 class GoodTrial:
-    """`files`: so many were restored and compared. `number`: counts the good trials, and chooses the part to read."""
+    """A trial restore that has succeeded. `files`: how many were restored and compared. `number`: counts the good
+    trials, and chooses the part to read."""
 
     at: float
     node: str
@@ -67,9 +69,9 @@ class GoodTrial:
 
 @frozen
 class BackupRecord:
-    """`serial` grows with each change, so that the newer of two records is known without a clock. `since`: when the pair
-    got this repository. `started`: the last attempt. `skipped`: when a person last stopped a backup. A failure stays until
-    the same work succeeds."""
+    """What each node stores about the pair's backups and trial restores. `serial` grows with each change, so that the
+    newer of two records is known without a clock. `since`: when the pair got this repository. `started`: the last
+    attempt. `skipped`: when a person last stopped a backup. A failure stays until the same work succeeds."""
 
     serial: int = 0
     repository: str = ""
@@ -82,13 +84,13 @@ class BackupRecord:
     trial_failure: Failure | None = None
 
     def to_json(self) -> dict[str, Any]:
-        """What `parse_record` reads."""
+        """Return the record in the JSON form that `parse_record` reads."""
         plain = asdict(self, value_serializer=lambda _, __, one: one.value if isinstance(one, Stage) else one)
         return {"format": FORMAT, **plain}
 
 
 def parse_record(text: str) -> BackupRecord:
-    """A damaged record counts as none, so that a backup is due."""
+    """Parse a node's backup record. A damaged record counts as none, so that a backup is due."""
     try:
         found = json.loads(text)
         backup, trial = found["backup"], found["trial"]
@@ -115,14 +117,16 @@ def _seconds(value: float) -> float:
 
 
 def newest_record(records: Iterable[BackupRecord], repository: str) -> BackupRecord:
-    """What another repository has got says nothing about this one."""
+    """Return the newest record. If it is about another repository, return an empty record with the same serial, because
+    those backups say nothing about this repository."""
     newest = max(records, key=lambda one: (one.serial, one.started), default=BackupRecord())
     return newest if newest.repository == repository else BackupRecord(newest.serial, repository)
 
 
 @frozen
 class Job:
-    """The last one on a node since its boot. `done`, `total`: bytes of its stage. `failure`: of a restore."""
+    """The last backup or restore on a node since its boot. `done`, `total`: bytes of its stage. `failure`: of a
+    restore."""
 
     node: str
     runs: bool
@@ -136,8 +140,8 @@ class Job:
 
 
 def current_job(jobs: Iterable[Job], record: BackupRecord) -> Job | None:
-    """One that runs, or else a restore that has failed. A node shows its last job until it boots, but a backup since
-    then proves that the owner has given that restore up."""
+    """Return the job that runs, or else a restore that has failed. A node shows its last job until it boots, but a
+    later backup proves that the owner has given that restore up."""
     job = max(jobs, key=lambda one: (one.runs, one.began), default=None)
     if job is None or job.runs:
         return job
@@ -146,7 +150,7 @@ def current_job(jobs: Iterable[Job], record: BackupRecord) -> Job | None:
 
 
 def parse_job(node: str, text: str, *, runs: bool) -> Job | None:
-    """None if it cannot be read."""
+    """Parse the state file of a node's job. Return None if the text cannot be parsed."""
     try:
         found = json.loads(text)
         failure = found["failure"] and Failure.from_json(found["failure"])

@@ -35,7 +35,8 @@ class RestoreTarget:
 
 
 def goal_without_servers(goal: Goal) -> Goal:
-    """Mounts the file systems, and starts nothing above them. It installs no supervisor, because that would."""
+    """Return a goal that mounts the file systems and starts nothing above them. The goal installs no supervisor,
+    because a supervisor would start those layers."""
     stack = goal.stack or NO_STACK
     mounts = (one.name for one in stack.layers if layer_id(one.name).kind == "mount")
     above = {f"{one.name} on {node}" for mount in mounts for one in stack.layers_above(mount) for node in one.nodes}
@@ -43,12 +44,13 @@ def goal_without_servers(goal: Goal) -> Goal:
 
 
 def is_restored(time: str, targets: Sequence[RestoreTarget]) -> bool:
-    """Nothing is left to do."""
+    """Whether the backup of `time` is restored, and no file system is still marked as restoring."""
     return any(one.restored == time for one in targets) and not any(one.restoring for one in targets)
 
 
 def refuse_restore(time: str, targets: Sequence[RestoreTarget], *, is_served: bool) -> Refused | None:
-    """`is_served`: a file server or a supervisor runs, and would use the files too early."""
+    """Refuse a restore onto file systems that are used or served. `is_served`: a file server or a supervisor runs, and
+    would use the files too early."""
     what = f"restore the backup of {time}"
     used = [one.name for one in targets if one.is_used and not one.restoring]
     if used and any(one.restored != time for one in targets):  # otherwise only marks are left to remove
@@ -63,7 +65,8 @@ def refuse_restore(time: str, targets: Sequence[RestoreTarget], *, is_served: bo
 
 
 def refuse_unfit_targets(backup: StoredBackup, room: Mapping[str, int]) -> Refused | None:
-    """`room`: the bytes of each file system in cluster.toml."""
+    """Refuse a restore if a file system of the backup is missing in cluster.toml or too small. `room`: the bytes of
+    each file system in cluster.toml."""
     what = f"restore the backup of {backup.time}"
     for name, needed in backup.bytes.items():
         if name not in room:
@@ -83,7 +86,8 @@ def refuse_unfit_targets(backup: StoredBackup, room: Mapping[str, int]) -> Refus
 
 
 def shrinking_warning(backups: Sequence[StoredBackup], chosen: StoredBackup) -> str:
-    """The newest backup may have been made after the files were deleted. "" if nothing points to that."""
+    """Return a warning if an earlier backup has more than twice as many files as the chosen one, or else "". The newest
+    backup may have been made after the files were deleted."""
     larger = [one for one in backups if one.time < chosen.time and one.files > 2 * chosen.files]
     if not larger:
         return ""

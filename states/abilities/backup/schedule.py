@@ -17,14 +17,16 @@ MOST_PARTS = 256
 
 @frozen
 class BackupSchedule:
-    """`minutes`: of the day, at which a backup is to begin. `trial_percent`: of the repository, read in each trial."""
+    """When backups and trial restores are due. `minutes`: of the day, at which a backup is to begin. `trial_percent`:
+    of the repository, read in each trial."""
 
     minutes: tuple[int, ...]
     trial_days: float
     trial_percent: float
 
     def is_due(self, record: BackupRecord, now: float, second_of_day: int) -> bool:
-        """The first backup is due at once, and one that was missed as soon as possible."""
+        """Whether a backup is to start now. The first backup is due at once, and one that was missed as soon as
+        possible."""
         if not self.minutes:
             return False
         since_its_time = min((second_of_day - 60 * minute) % DAY_SECONDS for minute in self.minutes)
@@ -36,26 +38,28 @@ class BackupSchedule:
         return _age(record.started, now) >= (AFTER_FAILURE_SECONDS if has_failed else AFTER_INTERRUPTION_SECONDS)
 
     def is_trial_due(self, record: BackupRecord, now: float) -> bool:
-        """With a backup that begins now. A little early, so that the length of a backup does not push it back a day."""
+        """Whether a trial restore is to follow a backup that begins now. The trial is due a little early, so that the
+        length of a backup does not push it back a day."""
         if record.trial_failure is not None:
             return True
         waited = _age(record.trial.at if record.trial else 0, now)
         return bool(self.trial_days) and waited >= (self.trial_days - 0.5) * DAY_SECONDS
 
     def part_to_read(self, record: BackupRecord) -> str:
-        """As restic names it; "" for none. A failed trial reads the same part again, so that its alarm stays true."""
+        """Return the part of the repository that the next trial reads, as restic names it; "" for none. After a failed
+        trial the same part is read again, so that the alarm stays true."""
         if not self.trial_percent:
             return ""
         parts = min(round(100 / self.trial_percent), MOST_PARTS)
         return f"{(record.trial.number if record.trial else 0) % parts + 1}/{parts}"
 
     def is_overdue(self, record: BackupRecord, now: float) -> bool:
-        """No backup has succeeded for two days."""
+        """Whether backups are scheduled, and none has succeeded for two days."""
         since = record.backup.at if record.backup else record.since
         return bool(self.minutes and since) and _age(since, now) > OVERDUE_SECONDS
 
     def is_trial_overdue(self, record: BackupRecord, now: float) -> bool:
-        """No trial has succeeded for two of its periods, although a backup has files."""
+        """Whether no trial has succeeded for two of its periods, and at least two days, although a backup has files."""
         since, limit = record.trial.at if record.trial else record.since, 2 * self.trial_days * DAY_SECONDS
         has_files = record.backup is not None and record.backup.files > 0
         return bool(self.minutes and limit) and has_files and _age(since, now) > max(limit, OVERDUE_SECONDS)

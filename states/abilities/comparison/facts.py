@@ -21,7 +21,8 @@ class Account:
 
 @frozen
 class SambaLogin:
-    """`fingerprint` stands for the password, and can be compared only within one comparison."""
+    """A user's entry in Samba's password database. `fingerprint` stands for the password, and can be compared only
+    within one comparison."""
 
     sid: str
     fingerprint: str
@@ -38,7 +39,7 @@ class Place:
 
 @frozen
 class NodeSetup:
-    """None, or a missing key, means that it was not read."""
+    """The accounts, units, shares and exports of one node. None, or a missing key, means that the part was not read."""
 
     node: str
     users: Mapping[str, Account] = Factory(dict)
@@ -60,7 +61,7 @@ class NodeSetup:
     """The paths of shares and exports that lead to the replicated disk, also through a link or a bind mount."""
 
     def is_replicated(self, part: str) -> bool:
-        """`part`: a key of `places`."""
+        """Whether this part lies on the replicated disk. `part`: a key of `places`."""
         return part in self.places and self.places[part].is_replicated
 
     def shares(self) -> dict[str, Settings]:
@@ -72,9 +73,9 @@ class NodeSetup:
 
 @frozen
 class Comparison:
-    """`other` should be like `model`. `model_serves`: it alone serves, so the files have its numbers.
-    `described_shares`: those of cluster.toml, in lower case, which `up` keeps alike. `has_one_identity`: the pair
-    keeps its users and its SID itself."""
+    """The setups of two nodes that are compared. `other` should be like `model`. `model_serves`: the model alone
+    serves, so the files have its uids and gids. `described_shares`: those of cluster.toml, in lower case, which `up`
+    keeps alike. `has_one_identity`: the pair keeps its users and its SID itself."""
 
     model: NodeSetup
     other: NodeSetup
@@ -85,18 +86,19 @@ class Comparison:
 
     @property
     def both(self) -> tuple[NodeSetup, NodeSetup]:
-        """The model is first."""
+        """The two setups, the model first."""
         return self.model, self.other
 
     def moves_along(self, part: str) -> bool:
-        """Only the node that has the mount can read such a part, so it is not compared."""
+        """Whether either node has this part on the replicated disk. Only the node that has the mount can read such a
+        part, so it is not compared."""
         return any(one.is_replicated(part) for one in self.both)
 
     def is_on_mounts(self, path: str) -> bool:
-        """True for a folder on the replicated disk."""
+        """Whether a folder is on the replicated disk."""
         leads_there = any(path.rstrip("/") in one.replicated_folders for one in self.both)
         return leads_there or any(f"{path}/".startswith(f"{mount}/") for mount in self.mounts)
 
     def contrast(self, of_model: object, of_other: object) -> str:
-        """Two values as evidence."""
+        """Return the two nodes' values as the evidence of a problem."""
         return f"{of_model} on {self.model.node}, {of_other} on {self.other.node}"

@@ -29,7 +29,7 @@ class Storage(Enum):
 
 @frozen
 class Folder:
-    """Of an offer, on one node."""
+    """The folder of a share or an export, on one node."""
 
     storage: Storage
     exists: bool
@@ -37,9 +37,10 @@ class Folder:
 
 @frozen
 class Offer:
-    """`title`: such as "the share scans". `path`: up to its first variable. `is_passing`: no file of settings has it, as
-    after `exportfs HOST:PATH` or `net usershare add`. `makes_folder`: a command runs before a client gets in, and may
-    make the folder. `is_only_root`: the root of NFS 4, which leads to the folders with the files."""
+    """A folder that a share or an export offers to clients. `title`: such as "the share scans". `path`: up to its first
+    variable. `is_passing`: no file of settings has the offer, as after `exportfs HOST:PATH` or `net usershare add`.
+    `makes_folder`: a command runs before a client gets in, and may make the folder. `is_only_root`: the root of NFS 4,
+    which leads to the folders with the files."""
 
     title: str
     path: str
@@ -66,7 +67,8 @@ class NodeOffers:
 
 
 def offer_problems(nodes: Sequence[NodeOffers]) -> list[Problem]:
-    """Only a node with the mounts can tell where a folder lies."""
+    """Return the problems with the nodes' shares and exports. Only a node with the mounts can tell where a folder
+    lies."""
     found = [problem for one in nodes for problem in _node_problems(one)]
     if any(one.has_mounts for one in nodes):
         found += (problem for one in nodes for offer in one.offers for problem in _offer_problems(one, offer, nodes))

@@ -20,7 +20,7 @@ GUARD_OFF_VALUES = {"quorum": "off", "fencing": "dont-care"}
 
 
 def kernel_setting_differences(side: ResourceOnNode) -> tuple[SettingDifference, ...]:
-    """Every setting that the kernel has otherwise than it is wished."""
+    """Return each setting whose value in the kernel differs from the wished one."""
     return side.in_force.differences if side.in_force is not None else ()
 
 

@@ -67,8 +67,8 @@ def _old_drbd_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
 
 
 def _stale_size_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
-    """Nodes whose kernel has not learnt that a shared volume was extended. If cluster.toml has its size, `up` tells
-    them."""
+    """Yield a problem for each node whose kernel has not learnt that a shared volume was extended. If cluster.toml has
+    the volume's size, `up` informs that node instead."""
     for placed in goal.stack.layers if goal.stack is not None else ():
         seen = {node: volume for node in placed.nodes if (volume := facts.node(node).layer(placed.name).volume)}
         largest = max((volume.kib for volume in seen.values()), default=0)
@@ -90,7 +90,7 @@ def _stale_size_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
 
 
 def _unused_room_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
-    """Volumes whose disks were all enlarged, and for which cluster.toml has no size."""
+    """Yield a problem for each volume whose disks were all enlarged, and for which cluster.toml has no size."""
     for wanted in goal.resources:
         for sides in sides_of_each_volume(facts, wanted):
             number = sides[0].volume.number
@@ -114,7 +114,7 @@ def _unused_room_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
 
 
 def missing_safeguard_problems(facts: ClusterFacts, wanted: WantedResource) -> Iterator[Problem]:
-    """Nodes that could go on writing if they were cut off."""
+    """Yield a problem for each node that could go on writing if it were cut off."""
     for node, words in nodes_lacking_quorum_or_fencing(facts, wanted):
         seen = facts.node(node).reachable
         said = (
@@ -132,7 +132,8 @@ def missing_safeguard_problems(facts: ClusterFacts, wanted: WantedResource) -> I
 
 
 def why_takeover_is_disabled(goal: Goal, facts: ClusterFacts) -> str:
-    """The sentence that replaces a promise about a lost node, if the kernels do not keep it; else ""."""
+    """Return a sentence that says why DRBD's running settings rule out a take-over, or "" if they do not. The sentence
+    replaces the promise about a lost node."""
     for wanted in goal.resources:
         for node, words in nodes_lacking_quorum_or_fencing(facts, wanted):
             runs = "runs" if facts.node(node).reachable else "may run"
@@ -190,7 +191,7 @@ def _leftover_service_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Prob
 
 
 def _dropped_resource_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
-    """Resources that had a service, are gone from cluster.toml, and that DRBD still has."""
+    """Yield a problem for each resource that had a service, is gone from cluster.toml, and still runs in DRBD."""
     for node in facts.nodes:
         for record in cluster_service_records(goal, node):
             if (

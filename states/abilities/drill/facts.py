@@ -19,8 +19,9 @@ class DrillResult(Enum):
 
 @frozen
 class DrillRecord:
-    """`at`: its beginning, in seconds since the epoch. `pause_seconds`: from the crash until `standby` answered; None
-    if that was not seen. `why`: what has failed. `address_pauses`: where both nodes serve, the pause of each address."""
+    """The record of one drill. `at`: its beginning, in seconds since the epoch. `pause_seconds`: from the crash until
+    `standby` answered; None if that was not seen. `why`: what has failed. `address_pauses`: where both nodes serve, the
+    pause of each address."""
 
     at: int
     result: DrillResult
@@ -32,7 +33,7 @@ class DrillRecord:
 
     @property
     def summary(self) -> str:
-        """What came of it, without a full stop."""
+        """The result of the drill in words, without a full stop."""
         if self.pause_seconds is None:
             seen = f"{self.standby} was not seen to take over from {self.crashed}"
         else:

@@ -22,9 +22,10 @@ CHECK = Advice("to see what each fault would do", orchestrate_command("check"))
 
 @frozen
 class DrillPlan:
-    """`victim` is crashed, if it still runs in the boot `boot_id`. `services`: those that it serves; none where both nodes
-    serve. `expected_seconds`: the forecast of the pause. `addresses`: those of both nodes, the victim's last.
-    `supervised`: a supervisor will start the victim's layers again."""
+    """Which node a drill crashes, and what it expects then. `victim` is crashed, if it still runs in the boot
+    `boot_id`. `services`: those that it serves; none where both nodes serve. `expected_seconds`: the forecast of the
+    pause. `addresses`: those of both nodes, the victim's last. `supervised`: a supervisor will start the victim's
+    layers again."""
 
     victim: str
     standby: str
@@ -36,12 +37,12 @@ class DrillPlan:
 
 
 def refuse_drill(seen: str, advice: Advice, kind: RefusalKind = RefusalKind.RULE) -> Refused:
-    """The pair is not fit for a drill."""
+    """Return the refusal for a pair that is not fit for a drill."""
     return Refused("drill-needs-take-over", "drill", seen, advice, kind)
 
 
 def refuse_unless_whole(goal: Goal, facts: ClusterFacts) -> Refused | None:
-    """None if all nodes answer, both copies are the same, and nothing is left to do."""
+    """Refuse a drill unless all nodes answer, both copies are in sync, and nothing is left to do."""
     advice, data = next_step(goal, facts), cluster_data_safety(goal, facts)
     if dark := next((node for node in facts.nodes if not node.reachable), None):
         seen = f"{dark.name} cannot be reached: {why_unreachable(dark)}"
@@ -57,8 +58,8 @@ def refuse_unless_whole(goal: Goal, facts: ClusterFacts) -> Refused | None:
 
 
 def plan_drill(forecaster: Forecaster, service: str, own_boot_id: str, node: str = "") -> DrillPlan | Refused:
-    """A drill for `node`, or else for the node that serves `service`, which is "" where both nodes serve.
-    `own_boot_id`: of the machine on which the command was typed."""
+    """Plan a drill, or refuse it. The drill crashes `node`, or else the node that serves `service`, which is "" where
+    both nodes serve. `own_boot_id`: of the machine on which the command was typed."""
     goal, facts = forecaster.goal, forecaster.facts
     if (refused := refuse_unless_whole(goal, facts)) is not None:
         return refused
@@ -91,13 +92,13 @@ def plan_drill(forecaster: Forecaster, service: str, own_boot_id: str, node: str
 
 
 def _node_worth_crashing(goal: Goal, facts: ClusterFacts, own_boot_id: str) -> str:
-    """Not this machine, and if possible one with an address."""
+    """Choose a node that is not this machine, and if possible one with an address."""
     holders = address_holders(facts).values()
     return min(goal.resources[0].nodes, key=lambda name: (facts.node(name).boot_id == own_boot_id, name not in holders))
 
 
 def describe_pair(goal: Goal, facts: ClusterFacts) -> str:
-    """Whether clients are served, and whether the data is safe."""
+    """Say in words whether clients are served, and whether the data is safe."""
     return f"{summarize_serving(goal, facts).summary} {cluster_data_safety(goal, facts).summary}"
 
 

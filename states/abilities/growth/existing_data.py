@@ -40,7 +40,8 @@ def steps_to_keep_existing_data(pair: Pair) -> list[Step]:
 
 
 def needs_metadata_by_hand(pair: Pair) -> bool:
-    """Nothing uses the disk with the data, and no tool tells where that data ends."""
+    """Whether the metadata has to be made by hand, because no tool reports where the data ends, and nothing uses its
+    disk."""
     return any(
         side.node == pair.wanted.data_on and side.volume.room.data_kib is None and not side.volume.holders
         for side in pair.sides

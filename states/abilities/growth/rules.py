@@ -41,7 +41,8 @@ def _why_disk_cannot_have(side: ResourceOnNode, kib: int) -> str:
 
 
 def _refuse_growth_without_room(asked: RuleContext) -> Found:
-    """No disk is enlarged unless all of them can be. DRBD would keep its size, and not say so."""
+    """Refuse to enlarge any disk unless all disks can be enlarged. Otherwise DRBD would keep its size, and not say
+    so."""
     kib = asked.wanted.sizes.of_disk(asked.own_side.volume.number)
     for side in asked.resource_pair.sides:
         if why := _why_disk_cannot_have(side, kib):
@@ -55,8 +56,9 @@ def _refuse_growth_without_room(asked: RuleContext) -> Found:
 
 
 def _refuse_growth_beyond_pool(side: ResourceOnNode, kib: int, resource: str) -> Found:
-    """LVM lets a thin volume outgrow its pool. Both pools would then run full together, and DRBD would lose both disks.
-    A volume that is larger than its pool already is left to its owner. The advice keeps a fifth of the pool spare."""
+    """Refuse a size that the thin pool cannot hold. LVM lets a thin volume outgrow its pool. Both pools would then run
+    full together, and DRBD would lose both disks. A volume that is larger than its pool already is left to its owner.
+    The advice keeps a fifth of the pool spare."""
     pool, present_kib, node = side.volume.room.pool, side.volume.backing_size or 0, side.node
     if pool is None or present_kib >= kib:
         return None
@@ -78,7 +80,8 @@ def _refuse_growth_beyond_pool(side: ResourceOnNode, kib: int, resource: str) ->
 
 
 def _refuse_resize_of_incomplete_pair(asked: RuleContext) -> Found:
-    """The new part is copied from the Primary, and the other disk is Inconsistent meanwhile."""
+    """Refuse to grow unless both nodes are connected and in sync, and one is Primary. A link needs no Primary. The new
+    part is copied from the Primary, and the other disk is Inconsistent meanwhile."""
     pair, name = asked.resource_pair, asked.wanted.name
     if not pair.is_connected_and_in_sync:
         return f"{name} grows only while both nodes are connected and UpToDate", Advice("to see its state", STATUS)
@@ -100,7 +103,8 @@ def _refuse_resize_of_incomplete_pair(asked: RuleContext) -> Found:
 
 
 def _refuse_small_replacement(asked: RuleContext) -> Found:
-    """DRBD would take the metadata and the disk, and drop the connection afterwards."""
+    """Refuse a new disk that is too small for the peer's data. DRBD would take the metadata and the disk, and drop the
+    connection afterwards."""
     side, peer = asked.own_side, asked.peer_side
     if side.volume.backing_size is None or not peer.volume.size or not peer.attached or _was_never_good(peer):
         return None
@@ -128,7 +132,7 @@ def _was_never_good(side: ResourceOnNode) -> bool:
 
 
 def is_named_source_of_first_copy(asked: RuleContext, side: ResourceOnNode) -> bool:
-    """cluster.toml says that this side has the data, and neither side was ever part of a pair."""
+    """Whether cluster.toml says that this side has the data, and neither side was ever part of a pair."""
     wanted = asked.wanted
     return (
         side.node == wanted.data_on and wanted.volume is None and all(map(_was_never_good, asked.resource_pair.sides))
@@ -136,8 +140,8 @@ def is_named_source_of_first_copy(asked: RuleContext, side: ResourceOnNode) -> b
 
 
 def _refuse_metadata_over_data(asked: RuleContext) -> Found:
-    """Judges the steps before the disk with the data has its metadata. The last thing that it asks for is to unmount,
-    because clients wait from then on."""
+    """Refuse a step that could destroy data while the disk with the data has no metadata yet. Unmounting is asked for
+    last, because clients wait from then on."""
     wanted = asked.wanted
     data, other = sorted(asked.resource_pair.sides, key=lambda side: side.node != wanted.data_on)
     named = data.node == wanted.data_on and (asked.step.kind is MAKE_ROOM or asked.step.node == data.node)
@@ -207,8 +211,8 @@ def _refuse_disk_in_use(data: ResourceOnNode) -> Found:
 
 
 def _refuse_first_copy_that_loses_data(asked: RuleContext) -> Found:
-    """Judges the steps that lead to the first copy. DRBD would make the device as small as the smaller disk, and cut
-    the file system off."""
+    """Refuse a step towards the first copy if that copy would lose data. With too small a disk, DRBD would make the
+    device as small as that disk, and cut the file system off."""
     data, other = sorted(asked.resource_pair.sides, key=lambda side: side.node != asked.wanted.data_on)
     if not is_named_source_of_first_copy(asked, data):
         return None

@@ -140,7 +140,7 @@ GROW_FILE_SYSTEM = StepKind(
 
 
 class Size(Enum):
-    """The lowest part that is too small."""
+    """The size state of a volume, named after its lowest part that is too small."""
 
     OLD_DATA = "OldData"
     DATA_FILLS_DISK = "DataFillsDisk"

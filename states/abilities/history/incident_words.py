@@ -51,7 +51,7 @@ class Event:
 
 
 def format_span(seconds: float) -> str:
-    """A length of time in its two largest units."""
+    """Format a length of time in its two largest units."""
     whole = round(seconds)
     for large, size, small, part in (("d", 86400, "h", 3600), ("h", 3600, "min", 60), ("min", 60, "s", 1)):
         if whole >= size:
@@ -61,12 +61,13 @@ def format_span(seconds: float) -> str:
 
 
 def format_availability(part: float) -> str:
-    """A percentage that is never rounded up, so that only a time without an outage has 100 %."""
+    """Format a fraction as a percentage. It is never rounded up, so that only a time without an outage has 100 %."""
     return "100 %" if part == 1 else f"{math.floor(part * 1e5) / 1e3:.3f} %"
 
 
 def summarize_history(history: History) -> str:
-    """Availability and outages, and for how long neither is known."""
+    """Summarize the outages and the availability, and how long the service was stopped on purpose, unknown or
+    unwatched."""
     part, count = history.availability, len(history.outages)
     planned, unknown, unwatched = map(history.seconds, (Service.PLANNED, Service.UNKNOWN, Service.UNWATCHED))
     if part is None and not planned and not unknown:
@@ -87,7 +88,7 @@ def summarize_history(history: History) -> str:
 
 
 def describe_cause(incident: Incident) -> str:
-    """What failed, or who began it."""
+    """Say what failed, or who began the incident."""
     if incident.kind is IncidentKind.PLANNED and (drill := incident.periods[0].drill) is not None:
         return describe_drill(drill)
     seen = [(one.start, one.condition) for one in incident.periods if one.condition is not None]
@@ -130,7 +131,7 @@ def _new_alarms(old: Iterable[str], new: Condition) -> list[str]:
 
 
 def describe_clients(incident: Incident) -> str:
-    """What clients got; "" if the incident says nothing about that."""
+    """Say whether and when clients were served; "" if the incident says nothing about that."""
     outages = incident.outages
     if not outages:
         unknown = sum(one.seconds for one in incident.periods if one.service is Service.UNKNOWN)
@@ -154,13 +155,13 @@ def describe_clients(incident: Incident) -> str:
 
 
 def _who_waits(periods: Iterable[Period]) -> str:
-    """All clients, unless those of some addresses were served all the time."""
+    """Name the clients that were not served: all clients, unless those of some addresses were served all the time."""
     each = [one.condition.unserved if one.condition else () for one in periods if one.service in NOT_SERVED]
     return f"Clients of {list_names(chain.from_iterable(each))}" if each and all(each) else "Clients"
 
 
 def describe_data(incident: Incident) -> str:
-    """Whether data was at risk; "" if the incident says nothing about that."""
+    """Say whether data was at risk; "" if the incident says nothing about that."""
     seen = [(one.seconds, one.condition) for one in incident.periods if one.condition is not None]
     if not seen:
         return ""
@@ -188,7 +189,7 @@ def describe_data(incident: Incident) -> str:
 
 
 def describe_actors(incident: Incident) -> str:
-    """Who acted. The events have each deed."""
+    """Summarize what people and supervisors did. `incident_events` lists each deed."""
     said = [_describe_deed(one) for one in incident.deeds if one.what in SERIOUS_DEEDS]
     typed = [_describe_deed(one) for one in incident.deeds if one.what is DeedKind.COMMAND]
     steps = [one for one in incident.deeds if one.what is DeedKind.STEP]
@@ -199,7 +200,7 @@ def describe_actors(incident: Incident) -> str:
 
 
 def _summarize_steps(host: str, steps: list[Deed]) -> str:
-    """One clause for each kind of step."""
+    """Summarize a supervisor's steps in one sentence, with one clause for each kind of step."""
     kinds: dict[str, list[Deed]] = {}
     for one in steps:
         kinds.setdefault(one.step.kind.value, []).append(one)
@@ -220,12 +221,12 @@ def summarize_incident(incident: Incident) -> list[str]:
 
 
 def describe_drill(deed: Deed) -> str:
-    """What came of a drill."""
+    """Return the sentence with the result of a drill."""
     return f"Drill, {deed.about}."
 
 
 def describe_verify(deed: Deed) -> str:
-    """What a verify found."""
+    """Return the sentence that says what a verify found."""
     found = f"{deed.blocks} blocks of 4 KiB that differ" if deed.blocks else "no difference"
     return f"The verify of {deed.about} on {deed.node} found {found}."
 
@@ -234,7 +235,8 @@ def describe_verify(deed: Deed) -> str:
 
 
 def incident_events(incident: Incident) -> list[Event]:
-    """What happened, oldest first. Of a very long incident, the beginning and the end."""
+    """Return the events of an incident, oldest first. Of a very long incident, only the beginning and the end are
+    kept."""
     periods = [*incident.periods, *([incident.after] if incident.after else [])]
     found = [*_deed_events(incident.deeds)]
     last = incident.before.condition if incident.before else None
@@ -251,7 +253,7 @@ def incident_events(incident: Incident) -> list[Event]:
 
 
 def _describe_change(before: Period | None, period: Period, last: Condition | None) -> Iterator[str]:
-    """`last`: the last condition before this period."""
+    """Yield a sentence for each change at the beginning of a period. `last`: the last condition before this period."""
     new, was = period.condition, before.service if before else Service.UNWATCHED
     if new is None:
         if period.seconds >= FLICKER_SECONDS:
@@ -296,7 +298,7 @@ def _describe_node_changes(old: Condition, new: Condition) -> Iterator[str]:
 
 
 def _deed_events(deeds: Iterable[Deed]) -> Iterator[Event]:
-    """Steps of one kind that follow each other on one node are one line."""
+    """Yield the events for these deeds. Steps of one kind that follow each other on one node are one line."""
     for _, group in groupby(deeds, lambda one: (one.what, one.by, one.node, one.step.kind.value)):
         run = list(group)
         if run[0].what in (DeedKind.STEP, DeedKind.FAILED_STEP):

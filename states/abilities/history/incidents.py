@@ -43,7 +43,7 @@ GRAVE_TROUBLES = frozenset({IncidentKind.OUTAGE, IncidentKind.COPIES_DIFFER, Inc
 
 @frozen
 class Outage:
-    """Clients were not served. `exact`: one supervisor saw all of it."""
+    """A stretch of time in which clients were not served. `exact`: one supervisor saw all of it."""
 
     start: float
     end: float
@@ -54,8 +54,9 @@ class Outage:
 
 @frozen
 class Incident:
-    """`periods`: those of the trouble. `before`, `after`: the periods beside them. `alarm`: the sentence of an alarm
-    that is all of the incident. `severity`: the worst that this alarm had."""
+    """A stretch of trouble, an alarm or a group of deeds that the history shows as one entry. `periods`: those of the
+    trouble. `before`, `after`: the periods beside them. `alarm`: the sentence of an alarm that is all of the incident.
+    `severity`: the worst that this alarm had."""
 
     start: float
     end: float
@@ -84,7 +85,7 @@ class Incident:
 
     @property
     def began_on_purpose(self) -> bool:
-        """A command or a maintenance explains how it began."""
+        """Whether a command or a maintenance explains how the incident began."""
         first = self.periods[0] if self.periods else None
         if first is None or first.condition is None or first.service is Service.OUTAGE:
             return False
@@ -94,14 +95,15 @@ class Incident:
 
     @property
     def copies_differed(self) -> bool:
-        """If a disk fails, one node reports it a moment before the other one. That is no difference of the data."""
+        """Whether the copies had different data. If a disk fails, one node reports it a moment before the other one,
+        and that moment does not count."""
         seen = [(one.seconds, one.condition) for one in self.periods if one.condition is not None]
         differing = [seconds for seconds, one in seen if one.copies is CopiesState.DIFFER]
         return bool(differing) and (sum(differing) >= FLICKER_SECONDS or not any(one.diskless for _, one in seen))
 
     @property
     def kind(self) -> IncidentKind:
-        """See IncidentKind."""
+        """The worst that happened in this incident."""
         services = {one.service for one in self.periods}
         if Service.OUTAGE in services:
             return IncidentKind.OUTAGE
@@ -116,7 +118,7 @@ class Incident:
 
 @frozen
 class History:
-    """All that is told of the time from `since` to `until`. An incident that reaches into that time is told whole."""
+    """The history of a cluster from `since` to `until`. An incident that reaches into that time is included whole."""
 
     since: float
     until: float
@@ -126,12 +128,12 @@ class History:
     drills: tuple[Deed, ...] = ()
 
     def seconds(self, service: Service) -> float:
-        """For how long clients got this."""
+        """Return the total length of the periods in which clients got this service."""
         return sum(one.seconds for one in self.periods if one.service is service)
 
     @property
     def outages(self) -> list[Outage]:
-        """Those that were not planned."""
+        """The outages that were not planned."""
         found = (one for incident in self.incidents for one in incident.outages if not one.planned)
         return [one for one in found if one.end > self.since and one.start < self.until]
 
@@ -143,7 +145,7 @@ class History:
 
 
 def history_from_records(records: Collection[HistoryRecord], since: float, until: float | None, now: float) -> History:
-    """The history that these records tell, in whatever order they come. `until`: None for `now`."""
+    """Build the history from records, which may come in any order. `until`: None for `now`."""
     deeds = sorted({one for one in records if isinstance(one, Deed)}, key=lambda one: (one.at, one.about, one.node))
     drills = [one for one in deeds if one.what is DeedKind.DRILL]
     periods = with_drills(with_pauses(periods_from_records(records, now), records), drills)
@@ -196,8 +198,9 @@ def _troubles(periods: list[Period]) -> Iterator[Incident]:
 
 
 def _lone_alarms(periods: list[Period], troubles: list[Incident]) -> Iterator[Incident]:
-    """Alarms that began outside of all trouble. One that stands for weeks must not swallow what happens meanwhile. A
-    critical one is also told beside a trouble that is milder by then. Each alarm is told in its last words."""
+    """Yield an incident for each alarm that began outside of all trouble. An alarm that stands for weeks must not
+    swallow what happens meanwhile. A critical alarm also gets its own incident during a trouble that is milder by then.
+    Each incident has the latest wording of its alarm."""
     watched = [(one, one.condition) for one in periods if one.condition is not None]
     spans: dict[str, list[Incident]] = {}
     standing: set[str] = set()
@@ -217,7 +220,8 @@ def _lone_alarms(periods: list[Period], troubles: list[Incident]) -> Iterator[In
 
 
 def _is_grave_near(trouble: Incident, at: float) -> bool:
-    """The incident of a short outage lasts until the lost node is back, which can take days."""
+    """Whether the trouble was grave around the time `at`. The incident of a short outage lasts until the lost node is
+    back, which can take days."""
     near = tuple(one for one in trouble.periods if one.start - CALM_SECONDS <= at < one.end + BRIDGE_SECONDS)
     return evolve(trouble, periods=near).kind in GRAVE_TROUBLES
 
@@ -251,7 +255,8 @@ def _with_deeds(troubles: list[Incident], alarms: list[Incident], deeds: list[De
 
 
 def _trouble_of_deed(troubles: list[Incident], last: int, deed: Deed) -> int | None:
-    """`last`: the place of the last trouble that began before the deed, or -1."""
+    """Return the index of the trouble that a deed belongs to, or None. `last`: the place of the last trouble that began
+    before the deed, or -1."""
     if last >= 0 and deed.at <= troubles[last].end:
         return last
     causes = deed.what not in (DeedKind.STEP, DeedKind.FAILED_STEP)

@@ -15,7 +15,8 @@ from states.health.data_safety import CopiesState
 
 
 def with_pauses(periods: list[Period], records: Iterable[HistoryRecord]) -> list[Period]:
-    """Of several records of one pause the earliest counts, because a slow look dates it too late."""
+    """Return the periods with the pauses that the nodes have recorded marked as outages. Of several records of one
+    pause the earliest counts, because a slow look dates it too late."""
     pauses: dict[str, Pause] = {}
     for one in sorted((one for one in records if isinstance(one, Pause)), key=lambda one: (one.at, one.until)):
         pauses.setdefault(one.key, one)
@@ -47,7 +48,7 @@ def _concerns_clients(pause: Pause, serving: Condition, periods: list[Period]) -
 
 
 def _split_at(periods: list[Period], at: float) -> int:
-    """The place of the period that begins then, after a cut if one is needed."""
+    """Return the index of the period that begins at `at`, and split a period in two if that is needed."""
     place = _place_of(periods, at)
     one = periods[place]
     if one.start < at < one.end:
@@ -71,7 +72,8 @@ def _apply(periods: list[Period], pause: Pause, serving: Condition) -> None:
 
 
 def _trim_guesses(periods: list[Period], pause: Pause, first: int, after: int) -> None:
-    """Time without a supervisor was counted as part of the outage, and so was the wait for the look that ended it."""
+    """Cut an outage back to the times that the pause proves. Time without a supervisor was counted as part of the
+    outage, and so was the wait for the look that ended it."""
     if first and periods[first - 1].condition is None and periods[first - 1].service is Service.OUTAGE:
         periods[first - 1] = evolve(periods[first - 1], service=Service.UNWATCHED)
     late = list(takewhile(lambda one: one.service is Service.OUTAGE, periods[after:]))

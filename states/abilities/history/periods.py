@@ -62,12 +62,12 @@ class Period:
 
     @property
     def seconds(self) -> float:
-        """Its length."""
+        """The length of the period."""
         return self.end - self.start
 
 
 def periods_from_records(records: Iterable[HistoryRecord], now: float) -> list[Period]:
-    """All time from the first condition until `now`, without gaps."""
+    """Return the periods that cover all time from the first condition until `now`, without gaps."""
     conditions: dict[str, list[Condition]] = {}
     signs: dict[str, SignOfLife] = {}
     stops: list[Deed] = []
@@ -101,7 +101,8 @@ def periods_from_records(records: Iterable[HistoryRecord], now: float) -> list[P
 
 
 def start_of_open_outage(records: Iterable[HistoryRecord], now: float) -> float | None:
-    """When the outage began that the newest records show. None if they show none, or a planned one, or are old."""
+    """Return when the outage that the newest records show began. Return None if they show no outage, or a planned one,
+    or are old."""
     periods = periods_from_records(records, now)
     if periods and periods[-1].service is Service.UNWATCHED and periods[-1].seconds <= RESTART_SECONDS:
         periods.pop()
@@ -109,8 +110,8 @@ def start_of_open_outage(records: Iterable[HistoryRecord], now: float) -> float 
 
 
 def _conclude_watch(found: list[Condition], last_sign: float, wait: float, following: Condition) -> float:
-    """The end of a watch that broke off on a node. If the next one finds a node lost and the other one serving, writes
-    have waited for the lost one meanwhile: `found` gets that."""
+    """Return the end of a watch that broke off on a node. If the next watch finds one node lost and the other serving,
+    writes have waited for the lost node meanwhile, and conditions for that wait are added to `found`."""
     last, died = found[-1], min(last_sign + SIGN_ON_NODE_SECONDS / 2, following.at)
     whole = last.served is Served.YES and last.copies is CopiesState.EQUAL and not last.lost
     went_on = following.served is Served.YES and following.lost and set(following.nodes) <= set(last.nodes)
@@ -132,7 +133,8 @@ def _corrected(conditions: list[Condition]) -> list[Condition]:
 
 
 def _merge_watches(watches: list[list[Condition]], ends: list[float], broke_off: set[str], now: float) -> list[Period]:
-    """Where watches overlap, the younger one counts, unless the older one knows better."""
+    """Merge the watches into one sequence of periods. Where watches overlap, the younger one counts, unless the older
+    one knows better."""
     edges = sorted({min(at, now) for at in (*(one.at for found in watches for one in found), *ends, now)})
     cells: list[Condition | None] = [None] * (len(edges) - 1)
     for found, end in zip(watches, ends, strict=True):
@@ -152,23 +154,26 @@ def _merge_watches(watches: list[list[Condition]], ends: list[float], broke_off:
 
 
 def _knows_better(one: Condition, other: Condition) -> bool:
-    """A supervisor that sees the service run knows better than one that does not. But a node that has lost its cable
-    sees its own service run, so checks that get no answer from that node count more."""
+    """Whether condition `one` is better evidence than `other`. A supervisor that sees the service run knows better than
+    one that does not. But a node that has lost its cable sees its own service run, so checks that get no answer from
+    that node count more."""
     if one.served is Served.YES:
         return other.served is not Served.YES and not _finds_no_answer(other, one)
     return other.served is Served.YES and _finds_no_answer(one, other)
 
 
 def _finds_no_answer(found: Condition, serving: Condition) -> bool:
-    """It does not count if it was seen on a node that is shut out: that node is the one without its cable."""
+    """Whether `found` shows the nodes of `serving` as lost but not known to be off, and clients as not served. `found`
+    does not count if it was seen on a node that is shut out, because that node is the one without its cable."""
     if found.served is not Served.NO or not serving.nodes or not set(serving.off) <= set(found.lost):
         return False
     return set(serving.nodes) <= set(found.lost) - set(found.off)
 
 
 def _with_outage_of_cut_off_leader(periods: list[Period]) -> list[Period]:
-    """A supervisor whose node has lost its clients' cable sees its service run, and its peer lost although DRBD is
-    connected. If the peer's checks then get no answer, clients have not been served since that loss."""
+    """Move the start of an outage back to when the leader's node was cut off. A supervisor whose node has lost its
+    clients' cable sees its service run, and its peer lost although DRBD is connected. If the peer's checks then get no
+    answer, clients have not been served since that loss."""
     found = list(periods)
     for place in reversed(range(len(found) - 1)):
         one, then = found[place], found[place + 1].condition
@@ -181,8 +186,9 @@ def _with_outage_of_cut_off_leader(periods: list[Period]) -> list[Period]:
 
 
 def _with_gaps_of_shutdowns(periods: list[Period], stops: list[Deed]) -> list[Period]:
-    """A node that shuts down stops its supervisor first. Its service stops right then, unless it is left to the next
-    supervisor: then clients are served until that one has taken the address away."""
+    """Fill the short unwatched gaps that shutdowns leave. A node that shuts down stops its supervisor first. The node's
+    service stops right then, unless it is left to the next supervisor. In that case clients are served until that
+    supervisor has taken the address away."""
     found = list(periods)
     for place in reversed(range(1, len(found) - 1)):
         last, gap, then = found[place - 1 : place + 2]
@@ -213,7 +219,8 @@ def _judge_service(periods: list[Period]) -> Iterator[Period]:
 
 
 def _judge_unserved_run(run: list[Period], before: Condition | None, after: Condition | None) -> list[Period]:
-    """A node that is lost and then found serving may have served all the time, except while its writes waited."""
+    """Mark each period of a run that was not seen served as an outage, unknown or unwatched. A node that is lost and
+    then found serving may have served all the time, except while its writes waited."""
     seen = [one.condition.served for one in run if one.condition is not None]
     moved = before is not None and after is not None and not set(before.nodes) & set(after.nodes)
     outage = bool({Served.NO, Served.PARTLY} & set(seen)) or (moved and bool(seen))
@@ -246,8 +253,8 @@ def _split_period(period: Period, at: float) -> tuple[Period, ...]:
 
 
 def _mark_planned(run: list[Period], before: Condition | None) -> list[Period]:
-    """An outage is planned from its beginning for as long as a person's command or mark explains it. A command that is
-    typed to end an outage does not make the outage a planned one."""
+    """Mark the planned part of an outage. An outage is planned from its beginning for as long as a person's command or
+    mark explains it. A command that is typed to end an outage does not make the outage a planned one."""
 
     def is_wanted(found: Condition) -> bool:
         servers = set(before.nodes) if before is not None else set()

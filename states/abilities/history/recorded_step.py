@@ -11,7 +11,7 @@ from states.model.step_kinds import Action
 
 
 class RecordedStep(NamedTuple):
-    """`subject`: its layer, else its resource."""
+    """A step, as far as its key describes it. `subject`: its layer, else its resource."""
 
     kind: StepKind
     subject: str
@@ -19,18 +19,18 @@ class RecordedStep(NamedTuple):
 
     @property
     def plain_kind(self) -> str:
-        """The kind for people."""
+        """The kind of the step, as a user reads it."""
         return f'the step "{self.kind.plain_name}"' if self.kind.plain_name else self.kind.value
 
     @property
     def plain_subject(self) -> str:
-        """The subject for people."""
+        """The subject of the step, as a user reads it."""
         return plain_name(self.subject) if self.of_layer else self.subject or "the node"
 
 
 def read_step_key(key: str) -> RecordedStep:
-    """The reverse of `Step.key`: ACTION:[PART:][RESOURCE:]NODE, with a dash for the blank in a layer's name. A kind that
-    only another release has keeps its name."""
+    """Parse what `Step.key` writes: ACTION:[PART:][RESOURCE:]NODE, with a dash for the blank in a layer's name. A kind
+    that only another release has keeps its name."""
     action, *parts = key.split(":")[:-1] or [key]
     of_layer = bool(parts) and action in (Action.START_LAYER.value, Action.STOP_LAYER.value)
     return RecordedStep(

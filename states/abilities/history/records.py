@@ -30,7 +30,8 @@ _TIME_SPAN = re.compile(r"(?<![\w./:-])\d+(?:\.\d+)? (?:s|min|h|hours?|d|days?)\
 
 
 def alarm_without_age(alarm: str) -> str:
-    """The same for the sentences of one alarm that counts hours or days."""
+    """Return an alarm's sentence without its spans of time, so that an alarm that counts hours or days stays the
+    same."""
     return _TIME_SPAN.sub("some time", alarm)
 
 
@@ -78,15 +79,16 @@ class Condition:
     idle: tuple[str, ...] = ()  # nodes that answer and are meant to have addresses, and do not serve
 
     def severity_of(self, alarm: str) -> Severity | None:
-        """None if it was not recorded."""
+        """Return the severity of an alarm, or None if it was not recorded."""
         said = dict(zip(self.alarms, self.severities, strict=False)).get(alarm)
         return next((one for one in Severity if one.value == said), None)
 
 
 @frozen
 class SignOfLife:
-    """A watch lasted until `at` at least. `ended`: the supervisor ended it then. `on_node`: the supervisor runs on a
-    node, so both can fail together. `wait`: seconds for which the other node's writes wait then."""
+    """A record that a watch lasted until `at` at least. `ended`: the supervisor ended the watch then. `on_node`: the
+    supervisor runs on a node, so both can fail together. `wait`: seconds for which the other node's writes wait
+    then."""
 
     at: float
     watch: str
@@ -96,7 +98,7 @@ class SignOfLife:
 
 
 class PauseCause(Enum):
-    """What a node knows."""
+    """The kind of evidence that a node has for a pause."""
 
     STALL = "stall"  # it stood still. Writes waited, also if it only had the copy
     SILENCE = "silence"  # the other node got no answer from a service's address on it
@@ -133,7 +135,8 @@ class DeedKind(Enum):
 
 @frozen
 class Deed:
-    """`by`: USER@HOST of a person, the host of a supervisor, or "" if that is not known."""
+    """One action of a person or a supervisor. `by`: USER@HOST of a person, the host of a supervisor, or "" if that is
+    not known."""
 
     at: float
     what: DeedKind
@@ -145,7 +148,7 @@ class Deed:
 
     @property
     def step(self) -> RecordedStep:
-        """Of a STEP or a FAILED_STEP."""
+        """The step that a STEP or a FAILED_STEP records."""
         return read_step_key(self.about)
 
 
@@ -160,15 +163,15 @@ KIND_BY_TYPE = {kind: name for name, kind in RECORD_TYPES.items()}
 
 
 def record_to_json(record: HistoryRecord) -> dict[str, Any]:
-    """The record without the fields that have their defaults."""
+    """Return a record in JSON form, without the fields that have their defaults."""
     given = {one.name: value for one in fields(type(record)) if (value := getattr(record, one.name)) != one.default}
     plain = {name: value.value if isinstance(value, Enum) else value for name, value in given.items()}
     return {"kind": KIND_BY_TYPE[type(record)], **plain}
 
 
 def record_from_json(found: Mapping[str, Any], clean: Callable[[str], str] = str) -> HistoryRecord | None:
-    """The record, or None if this version does not know its kind or one of its values. Records also come from nodes, so
-    each value is checked and bounded, and each text goes through `clean`."""
+    """Build a record from its JSON form. Return None if this version does not know its kind or one of its values.
+    Records also come from nodes, so each value is checked and bounded, and each text goes through `clean`."""
 
     def text(value: object) -> str:
         return clean(str(_require(value, str))[:MAX_TEXT_CHARACTERS])

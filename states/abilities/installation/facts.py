@@ -12,7 +12,7 @@ from states.abilities.rehearsal.facts import Rehearsal
 
 
 class Installed(Enum):
-    """One part on a node."""
+    """Whether one part is installed on a node, and whether it is the wished one."""
 
     NO = "no"
     OTHER = "other"  # of another version, or of another cluster.toml
@@ -47,8 +47,8 @@ BACK = "back"
 
 @frozen
 class RebootNote:
-    """Another node has said that it reboots. `boot_id`: the one that it had then, or BACK once it has answered with a
-    new one. `since`: the uptime of the node that keeps the note."""
+    """A note that another node has announced its reboot. `boot_id`: the id that the other node had then, or BACK once
+    it has answered with a new one. `since`: the uptime of the node that keeps the note."""
 
     node: str
     boot_id: str
@@ -57,8 +57,9 @@ class RebootNote:
 
 @frozen
 class Installation:
-    """`cluster`, `resources`: those of the cluster.toml that it was installed for; empty if nothing is there. `admits`:
-    the `logins_digest` of the keys that this node has. `lacks`: programs that are needed, and missing."""
+    """What `up` has installed on one node. `cluster`, `resources`: those of the cluster.toml that it was installed for;
+    empty if nothing is there. `admits`: the `logins_digest` of the keys that this node has. `lacks`: programs that are
+    needed, and missing."""
 
     cluster: str = ""
     resources: tuple[str, ...] = ()

@@ -20,7 +20,7 @@ may get no new one, so only the node's own supervisor can move the service."""
 
 
 def rank_of_host(facts: ClusterFacts, host: str) -> int:
-    """The place of a supervisor on this machine."""
+    """Return the rank of a supervisor on `host`. A lower rank has the better claim to lead."""
     node = next((one for one in facts.nodes if one.name == host and (one.sides or not one.reachable)), None)
     if node is None:
         return ELSEWHERE
@@ -35,13 +35,13 @@ def leaders_seen(facts: ClusterFacts) -> frozenset[SupervisorIdentity]:
 
 
 def is_lead_free(facts: ClusterFacts) -> bool:
-    """A node answers, and no supervisor has the lock of one that does."""
+    """Whether a node answers, and no supervisor holds the lock on any node that answers."""
     return any(node.reachable for node in facts.nodes) and not leaders_seen(facts)
 
 
 def is_leader_only_late(facts: ClusterFacts, host: str) -> bool:
-    """The lock has run out, but its holder is still logged in, and the other node's supervisor runs. On a busy node,
-    that one may just be late with renewing the lock."""
+    """Whether a leader whose lock has run out is still logged in, while the other node's supervisor runs. On a busy
+    node, that supervisor may just be late with renewing the lock."""
     others = (node.installation for node in facts.nodes if node.name != host)
     return (
         all(node.reachable and not node.leaving for node in facts.nodes)
@@ -51,8 +51,8 @@ def is_leader_only_late(facts: ClusterFacts, host: str) -> bool:
 
 
 def leader_to_replace(facts: ClusterFacts, host: str, digest: str) -> SupervisorIdentity | None:
-    """The leader that a supervisor on `host` should take the lead from; None if there is none. One with another
-    cluster.toml only observes, and none interrupts a repair or a command."""
+    """Return the leader that a supervisor on `host` should take the lead from, or None. A supervisor with another
+    cluster.toml only observes, and no supervisor interrupts a repair or a command."""
     leaders = leaders_seen(facts)
     if len(leaders) != 1 or any(node.lease_holder for node in facts.nodes):
         return None

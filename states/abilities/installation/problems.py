@@ -1,4 +1,5 @@
-"""A node's supervisor does not run, or lacks something that it would miss only at its next login or start."""
+"""Alarms for a node whose supervisor does not run, or lacks something that it would miss only at its next login or
+start."""
 
 from __future__ import annotations
 
@@ -17,7 +18,8 @@ SETTINGS_DIFFER = ProblemKind("settings-differ", Severity.WARNING)
 
 
 def why_settings_differ(facts: ClusterFacts) -> str:
-    """A node was away during an `up`, and would serve with the earlier cluster.toml or program."""
+    """Say whether the nodes differ in their cluster.toml or in their program; "" if in neither. A node that was away
+    during an `up` would serve with the earlier version."""
     found = [node.installation for node in facts.nodes if node.installation]
     if len({one.settings_digest for one in found} - {""}) > 1:
         return "the nodes have different versions of cluster.toml"
@@ -27,7 +29,8 @@ def why_settings_differ(facts: ClusterFacts) -> str:
 
 
 def installation_alarms(goal: Goal, facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Problem]:
-    """`kept`: nodes in maintenance, or shutting down."""
+    """Yield the alarms about the supervisors that are installed on the nodes. `kept`: nodes in maintenance, or shutting
+    down."""
     if goal.on_nodes and not kept and (what := why_settings_differ(facts)):
         advice = Advice("to give both the same one, where you have the newest", UP)
         yield Problem(SETTINGS_DIFFER, goal.cluster, what, "the last `up` has reached only one of them", advice)

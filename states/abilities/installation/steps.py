@@ -92,7 +92,8 @@ TABLE = (
 
 
 def setup_state(goal: Goal, facts: ClusterFacts, name: str, found: Installation) -> Setup:
-    """A node without storage only admits the others. Nothing of another cluster is removed."""
+    """Return the first thing in which a node's installation differs from cluster.toml. A node without storage only
+    admits the others. Nothing of another cluster is removed."""
     stores = name in goal.resources[0].nodes
     if goal.hand_over and stores and (found.hand_over is not Installed.SAME or found.cluster != goal.cluster):
         return S.NO_HAND_OVER
@@ -119,7 +120,7 @@ def _supervisor_state(goal: Goal, facts: ClusterFacts, found: Installation, *, s
 
 
 def digest_if_all_logins_known(goal: Goal, facts: ClusterFacts) -> str:
-    """See `logins_digest`; "" while a node is off, or has no key yet."""
+    """Return the `logins_digest` of all nodes, or "" while a node is off or has no key yet."""
     logins = node_logins(facts)
     keyed = {one.node for one in logins if one.public_key}
     return logins_digest(logins) if len(logins) == len(facts.nodes) and keyed >= set(goal.resources[0].nodes) else ""

@@ -22,8 +22,8 @@ UNPREPARED = ProblemKind("unprepared", Severity.WARNING, comes_first=True)
 
 
 def new_volume_kib(disks_kib: Sequence[int], *, has_gfs2: bool = False, has_versions: bool = False) -> int:
-    """A fifth of the smallest disk is left for versions, or for the snapshots of a backup. A GFS2 without versions leaves
-    only a hundredth, so that a replacement of another make fits."""
+    """Return the size of a new pair's volume. A fifth of the smallest disk is left for versions, or for the snapshots
+    of a backup. A GFS2 without versions leaves only a hundredth, so that a replacement of another make fits."""
     smallest = min(disks_kib, default=0)
     kib = smallest - max(smallest // 100, EXTENT_KIB) if has_gfs2 and not has_versions else smallest * 4 // 5
     return max(kib, 0) // EXTENT_KIB * EXTENT_KIB
@@ -32,8 +32,8 @@ def new_volume_kib(disks_kib: Sequence[int], *, has_gfs2: bool = False, has_vers
 def plan_preparation(
     servers: Sequence[ServerFacts], resource: str, *, has_gfs2: bool = False, has_versions: bool = False
 ) -> Plan:
-    """An unfit disk refuses a new pair. Beside a volume that exists it is only a warning, because `up` must still
-    start the other node."""
+    """Plan the steps that prepare the servers. An unfit disk refuses a new pair. Beside a volume that exists it is only
+    a warning, because `up` must still start the other node."""
     existing = [one.volume_kib for one in servers if one.volume_kib]
     disks = [one.disk_kib for one in servers if one.disk_kib]
     kib = min(existing) if existing else new_volume_kib(disks, has_gfs2=has_gfs2, has_versions=has_versions)
@@ -51,7 +51,7 @@ def plan_preparation(
 
 
 def preparation_problems(plan: Plan) -> tuple[Problem, ...]:
-    """For `status`: one for each server that `up` would prepare."""
+    """Return a problem for each server that `up` would prepare, for `status`."""
     first = [item for item in plan.items if not item.needs]
     alone = f"to prepare {first[0].node}, and have it join the other node" if len(first) == 1 else ""
     advice = Advice(alone or "to prepare the servers, and start the pair", UP)
@@ -64,7 +64,8 @@ def _why_too_small(server: ServerFacts, kib: int) -> str:
 
 
 def _items_of(server: ServerFacts, resource: str, kib: int, *, has_versions: bool) -> list[PlanItem]:
-    """If the disk has no room for versions, the volume is thick, so that the pair has its copy all the same."""
+    """Return the items of the plan for one server. If the disk has no room for versions, the volume is thick, so that
+    the pair has its copy all the same."""
     layout = pool_layout(server.disk_kib)
     pool = layout if has_versions and holds_versions(layout.data_kib, kib) else None
     about = server.disk_description

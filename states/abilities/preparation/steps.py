@@ -24,17 +24,17 @@ class DiskDescription:
 
     @property
     def traits(self) -> tuple[str, ...]:
-        """Those that the disk reports."""
+        """The model, the bus and "removable", as far as the disk reports them."""
         return tuple(filter(None, (self.model, self.bus, "removable" * self.is_removable)))
 
     @property
     def contents(self) -> str:
-        """Follows the disk's name in a sentence."""
+        """What the disk holds, in words that follow the disk's name in a sentence."""
         return {True: "is blank", False: "has unknown data", None: "could not be read"}[self.is_blank]
 
     @property
     def why_unfit(self) -> str:
-        """A disk that could not be read is never overwritten."""
+        """Why the disk must not be used, or "". A disk that could not be read is never overwritten."""
         return self.contents if self.is_blank is None else ""
 
 
@@ -90,7 +90,8 @@ TABLE = (
 
 
 def states_to_leave(server: ServerFacts) -> list[Preparation]:
-    """In the table's order. Empty for a server that is prepared."""
+    """Return a state for each thing that a server lacks, in the table's order. The list is empty for a prepared
+    server."""
     holds = {
         P.NO_PACKAGES: bool(server.missing_packages),
         P.SUDO_ASKS: bool(server.sudo_asks),

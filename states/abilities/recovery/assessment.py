@@ -44,7 +44,7 @@ class VolumeSummary:
 
     @property
     def crash_overcount_note(self) -> str:
-        """What has to be said behind the amount of its changes."""
+        """The note that follows the amount of the volume's changes if a crash has inflated that amount, or ""."""
         return CRASH_OVERCOUNT_NOTE if self.inflated and self.changed else ""
 
 
@@ -65,7 +65,7 @@ class SideSummary:
 
     @property
     def crash_overcount_note(self) -> str:
-        """What has to be said behind the amount of its changes."""
+        """The note that follows the amount of the side's changes if a crash has inflated that amount, or ""."""
         return CRASH_OVERCOUNT_NOTE if self.inflated and self.changed else ""
 
 
@@ -89,7 +89,7 @@ class VictimOption:
 
     @property
     def needs_manual_power_cycle(self) -> bool:
-        """Nothing is in the way but what hangs on the victim, and no program can end that."""
+        """Whether only a hung layer on the victim is in the way, and no program can switch the victim off and on."""
         return bool(self.hangs) and self.refusal is not None and self.refusal.rule == "layer-hung"
 
 
@@ -123,19 +123,20 @@ class SplitBrainAssessment:
 
     @property
     def recovery_command(self) -> str:
-        """What repairs it, if nobody has to choose any more."""
+        """The command that repairs the split brain if no victim has to be chosen any more."""
         return f"orchestrate recover-splitbrain {'--all' if self.beside else self.resource}"
 
     def command_for_choice(self, choice: VictimOption) -> str:
-        """What to type for a choice. It holds for what is shown here, and for nothing that comes later."""
+        """Return the command to type for a choice. For a single resource it has the token, so it holds only for what is
+        shown here, and for no later state."""
         return f"{self.recovery_command} --victim {choice.victim}{'' if self.beside else f' --shown {self.token}'}"
 
 
 def assess_split_brain(
     goal: Goal, facts: ClusterFacts, resource: str, agents: frozenset[str] = frozenset()
 ) -> SplitBrainAssessment:
-    """Look at one resource. `agents`: nodes that a program can switch off and on. KeyError for a resource the goal does
-    not have."""
+    """Assess one resource, with a plan for each side as the victim if it is split. `agents`: nodes that a program can
+    switch off and on. Raises KeyError for a resource that the goal does not have."""
     wanted = _wanted_resource_by_name(goal, resource)
     third = next((node.name for node in facts.nodes if wanted.is_link and node.name not in wanted.nodes), "")
     twin, facts = _node_matching_third_copy(facts, wanted, third), facts_narrowed_to_node_pair(facts, wanted)
@@ -177,7 +178,8 @@ def _node_matching_third_copy(facts: ClusterFacts, link: WantedResource, third: 
 
 
 def assess_without_victim_plans(goal: Goal, facts: ClusterFacts, resource: str) -> SplitBrainAssessment:
-    """As `assess_split_brain`, without the choices: each of them takes a whole plan."""
+    """Assess one resource as `assess_split_brain` does, but without the choices, because each choice takes a whole
+    plan."""
     if goal.stack is None:  # else one stack stands on all resources
         goal = goal_for_single_resource(goal, facts, resource)
     pair = _pair_for_resource(goal, facts, resource)
@@ -216,8 +218,9 @@ def assess_without_victim_plans(goal: Goal, facts: ClusterFacts, resource: str) 
 
 
 def goal_for_single_resource(goal: Goal, facts: ClusterFacts, resource: str) -> Goal:
-    """The goal of a recovery of one resource: the others are left as they are. Layers above DRBD stop on the victim for
-    all of its resources, so there only those are left that cannot come up now, with what stands on them."""
+    """Return the goal for the recovery of one resource, which leaves the other resources alone. Layers above DRBD stop
+    on the victim for all of its resources. So if there are such layers, only the resources that cannot come up now are
+    left alone, with the layers on them."""
     others = frozenset(one.name for one in goal.resources if one.name != resource)
     stack = goal.stack
     if stack is None:
@@ -237,14 +240,14 @@ def _has_layers_on_resource(goal: Goal, resource: str) -> bool:
 
 
 def _would_up_refuse_resource(goal: Goal, facts: ClusterFacts, resource: str) -> bool:
-    """`up` would refuse this resource."""
+    """Whether `up` would refuse this resource."""
     others = frozenset(one.name for one in goal.resources if one.name != resource)
     return build_plan(evolve(goal, stack=None, consents=(), left_alone=others), facts).refused is not None
 
 
 def _plan_recovery_for_victim(goal: Goal, facts: ClusterFacts, pair: Pair, victim: str, *, has_agent: bool) -> Plan:
-    """What would be done to this victim. Where the way ends at what hangs there: through its power switch, and on from
-    its boot."""
+    """Plan the recovery with this victim. If a hung layer on the victim blocks the plan, and the victim has a fence
+    agent, the plan switches the victim off and on, and continues after its boot."""
     found = build_plan(goal, facts)
     hung = hung_layer_names(goal, found.after.node(victim))
     if found.refused is None or found.refused.rule != "layer-hung" or not hung:
@@ -286,12 +289,13 @@ def _plan_recovery_for_victim(goal: Goal, facts: ClusterFacts, pair: Pair, victi
 
 
 def _order_item_after(item: PlanItem, before: PlanItem) -> PlanItem:
-    """What needs nothing that was planned waits for the boot."""
+    """Make an item wait for `before`, the power cycle, unless it waits for another item already."""
     return item if item.needs else evolve(item, needs=(before.key,))
 
 
 def _most_relevant_prediction(volumes: tuple[Pair, ...]) -> HandshakePrediction:
-    """What the handshake would end in: of the first volume that is split, else of the first that would not connect."""
+    """Return the predicted handshake of the first volume that is split, else of the first that would not connect, else
+    of the first volume."""
     found = [one.predicted_handshake for one in volumes]
     dropped = next((one for one in found if not one.will_connect), found[0])
     return next((one for one in found if one.verdict in SPLIT_BRAIN_VERDICTS), dropped)
@@ -330,7 +334,7 @@ def _summarize_side(side: ResourceOnNode, goal: Goal, facts: ClusterFacts, pair:
 
 
 def is_recovery_complete(goal: Goal, facts: ClusterFacts, resource: str) -> bool:
-    """Both sides are connected and hold the same data, and no node has a record of the recovery any more."""
+    """Whether both sides are connected and hold the same data, and no node has a record of the recovery any more."""
     if not facts.nodes:  # the run has ended before its first look, as one does that gets no lease
         return False
     pair = _pair_for_resource(goal, facts, resource)
@@ -372,9 +376,10 @@ def _is_split_brain(goal: Goal, facts: ClusterFacts, resource: str) -> bool:
 
 
 def resumable_recovery_record(goal: Goal, facts: ClusterFacts, resource: str) -> RecoveryRecord | None:
-    """What an earlier run has left on the nodes: a recovery that can go on. The consent still holds, or the pair is
-    split no more: then the two have met since, and what is left is the ordinary way up and to forget it. Of an earlier
-    split it is nothing."""
+    """Return the record of a recovery that an earlier run has left on the nodes and that can go on, or None. It can go
+    on if its consent still holds, or if the pair is no longer split. In that case the two sides have connected since,
+    and it only remains to bring them up as usual and delete the record. The record of an earlier split brain does not
+    count."""
     pair = _pair_for_resource(goal, facts, resource)
     parted, seen = (
         _is_split_brain(goal, facts, resource),

@@ -36,7 +36,8 @@ FIRST_RESTIC_WITH_NO_SCAN = (0, 15)
 
 
 class Backup(Job):
-    """The node keeps the views for as long as `keeper` runs."""
+    """The job that backs up the views of the snapshots, and tries a restore if the request asks for one. The node keeps
+    the views for as long as `keeper` runs."""
 
     def __init__(self, request: dict[str, Any]) -> None:
         super().__init__(request)
@@ -48,7 +49,7 @@ class Backup(Job):
         self.ids: dict[str, str] = {}
 
     def run(self) -> None:
-        """See Job."""
+        """Wait until the views are valid, back them up, and try a restore if the request asks for one."""
         deadline = time.monotonic() + VIEW_SECONDS
         while not self._is_view_valid():
             if time.monotonic() > deadline:
@@ -122,7 +123,8 @@ class Backup(Job):
             replace_file(self.settings / name, data)
 
     def _snapshot(self, folder: Path, tags: list[str], *options: str, expected_bytes: int = 0) -> dict[str, Any]:
-        """The tree begins inside the folder, so that it can be restored to any place.
+        """Store a folder as a snapshot of restic, and return restic's summary. The tree begins inside the folder, so
+        that it can be restored to any place.
 
         With `expected_bytes`, restic does not walk through all files a second time only to know their size."""
         summary: dict[str, Any] = {}
@@ -170,8 +172,9 @@ class Backup(Job):
         return len(files)
 
     def _check_repository(self) -> None:
-        """At first without the lock, which would keep the owner's restic out for hours, and for which the lock of a node
-        that has just died would be in the way. A prune meanwhile looks like damage, so only a check with the lock counts."""
+        """Run `restic check`, at first without the lock. The lock would keep the owner's restic out for hours, and the
+        lock of a node that has just died would block it. A concurrent prune looks like damage, so a failure counts only
+        if a check with the lock fails too."""
         self.show("check")
         for left in Path(self.request["cache"], "restic").glob("restic-check-cache-*"):
             remove(left)
@@ -183,7 +186,7 @@ class Backup(Job):
 
 
 def choose_sample(top: Path, seed: int) -> list[Path]:
-    """Files at the ends of random walks, because a list of all files can take hours."""
+    """Choose the files for a trial restore. Random walks find them, because listing all files can take hours."""
     chooser, chosen = random.Random(seed), {}  # noqa: S311 - a sample, no secret
     listed = {top: sorted(own_entries(top))}
     for _ in range(SAMPLE_WALKS):
@@ -203,7 +206,7 @@ def choose_sample(top: Path, seed: int) -> list[Path]:
 
 
 def compare_restored(original: Path, restored: Path, files: list[Path]) -> None:
-    """These files, and the folders above them."""
+    """Raise JobError if one of these restored files, or a folder above it, is missing or differs from its original."""
     for name in sorted({*files, *(folder for one in files for folder in one.parents)} - {Path()}):
         ours, theirs = original / name, restored / name
         if not os.path.lexists(theirs):

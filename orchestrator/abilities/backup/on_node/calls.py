@@ -34,7 +34,8 @@ from orchestrator.abilities.backup.on_node.restore_job import Restore
 
 
 def prepare_backup(request: dict[str, Any]) -> dict[str, Any]:
-    """On a node that serves, before any client has to wait for a snapshot. Returns the pair's mark, and ctdb's databases.
+    """Open the repository, check its owner, and return the pair's mark and ctdb's databases. This runs on a node that
+    serves, before any client has to wait for a snapshot.
 
     The mark lies on the replicated disk. So an empty pair has another one, and cannot add the newest backup."""
     folder, restic = server_folder(request["mount"]), Restic(request)
@@ -53,7 +54,7 @@ def prepare_backup(request: dict[str, Any]) -> dict[str, Any]:
 
 
 def export_from_ctdb() -> dict[str, str]:
-    """As the databases of a plain Samba, so that either layout can take them."""
+    """Return ctdb's databases in the format of a plain Samba, so that either layout can take them."""
     number, files = run_tool("ctdb", "pnn").strip(), {}
     with folder_in_memory() as folder:
         for name in DATABASES:
@@ -67,7 +68,7 @@ def export_from_ctdb() -> dict[str, str]:
 
 
 def list_backups(request: dict[str, Any]) -> list[dict[str, Any]]:
-    """The oldest first."""
+    """Return the complete backups in the repository, oldest first."""
     restic = Restic(request)
     restic.open()
     return complete_backups(restic.snapshots())
@@ -83,7 +84,7 @@ def read_settings(request: dict[str, Any]) -> dict[str, Any]:
 
 
 def inspect_mount(request: dict[str, Any]) -> dict[str, Any]:
-    """As `states.abilities.backup.restore.RestoreTarget`."""
+    """Describe a mounted file system with the fields of `states.abilities.backup.restore.RestoreTarget`."""
     folder, room = server_folder(request["mount"]), os.statvfs(request["mount"])
     files = (not one.is_dir() or any(walk[2] for walk in os.walk(one)) for one in own_entries(folder.parent))
     return {
@@ -107,7 +108,7 @@ CALLS: tuple[Callable[[dict[str, Any]], Any], ...] = (
 
 
 def main(request: dict[str, Any], *, is_job: bool) -> None:
-    """Called by `loader.py`."""
+    """Run the job, or run the call and print its answer. Called by `loader.py`."""
     os.umask(0o022)
     os.environ["PATH"] = PATH
     if is_job:

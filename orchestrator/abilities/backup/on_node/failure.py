@@ -10,7 +10,7 @@ SHORTEST_SECRET = 4
 
 
 class JobError(Exception):
-    """`stage`: a word of `states.abilities.backup.record.Stage`. `code`: restic's, or 0."""
+    """A job or a call has failed. `stage`: a word of `states.abilities.backup.record.Stage`. `code`: restic's, or 0."""
 
     def __init__(self, stage: str, said: str, code: int = 0) -> None:
         super().__init__(said)
@@ -18,7 +18,7 @@ class JobError(Exception):
 
 
 def describe_failure(request: dict[str, Any], error: Exception, stage: str) -> dict[str, Any]:
-    """As a record has it. `stage`: for an error that names none."""
+    """Describe an error as the record stores it, with the secrets hidden. `stage`: for an error that names none."""
     known = error if isinstance(error, JobError) else JobError(stage, f"{type(error).__name__}: {error}")
     said = known.said.encode(errors="backslashreplace").decode()
     for secret in request["secrets"]:

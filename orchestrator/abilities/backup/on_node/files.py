@@ -27,7 +27,7 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 def replace_file(path: Path, data: bytes, mode: int = 0o600) -> None:
-    """Durably, and as a whole."""
+    """Write a file atomically and durably."""
     path.parent.mkdir(parents=True, exist_ok=True)
     new = path.with_name(f"{path.name}.new")
     with new.open("wb") as file:
@@ -47,7 +47,7 @@ def read_word(path: Path) -> str:
 
 
 def run_tool(*argv: str) -> str:
-    """Raises OSError with what the tool said."""
+    """Run a program and return its stdout. Raises OSError with the program's message if it fails."""
     done = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode:
         raise OSError(f"{argv[0]}: {done.stderr.strip() or done.stdout.strip() or done.returncode}")
@@ -55,7 +55,7 @@ def run_tool(*argv: str) -> str:
 
 
 def pack(data: bytes) -> str:
-    """A file's content for JSON."""
+    """Compress and encode a file's content for JSON."""
     return base64.b64encode(zlib.compress(data)).decode()
 
 
@@ -65,7 +65,7 @@ def unpack(text: str) -> bytes:
 
 
 def remove(path: Path) -> None:
-    """Whatever it is, if it is there."""
+    """Remove a file, a link or a whole folder, if it exists."""
     if path.is_dir() and not path.is_symlink():
         shutil.rmtree(path)
     elif os.path.lexists(path):
@@ -74,13 +74,14 @@ def remove(path: Path) -> None:
 
 @contextmanager
 def folder_in_memory() -> Iterator[Path]:
-    """For secrets. Only root can enter it."""
+    """Make a temporary folder in memory, for secrets. Only root can enter it."""
     with tempfile.TemporaryDirectory(prefix="orchestrate.", dir="/run") as folder:
         yield Path(folder)
 
 
 def rights_of(path: Path) -> dict[str, Any]:
-    """ACLs are among the attributes. SELinux labels a file by its place."""
+    """Return the owner, group, mode and extended attributes of a file. ACLs are among the attributes. The SELinux label
+    is left out, because SELinux labels a file by its place."""
     found = path.lstat()
     names = set(os.listxattr(path)) - {"security.selinux"}
     attributes = {name: os.getxattr(path, name).hex() for name in sorted(names)}
@@ -88,7 +89,7 @@ def rights_of(path: Path) -> dict[str, Any]:
 
 
 def set_rights(path: Path, rights: dict[str, Any]) -> None:
-    """The reverse of `rights_of`."""
+    """Give a file the rights that `rights_of` has returned."""
     os.chown(path, rights["owner"], rights["group"])
     for name, value in rights["attributes"].items():
         os.setxattr(path, name, bytes.fromhex(value))
@@ -101,13 +102,14 @@ def own_entries(top: Path) -> list[Path]:
 
 
 def used_bytes(top: Path) -> int:
-    """Of its file system."""
+    """Return the bytes in use on the file system of `top`."""
     found = os.statvfs(top)
     return (found.f_blocks - found.f_bfree) * found.f_frsize
 
 
 def server_folder(mount: str) -> Path:
-    """Made if it is missing. Root must not follow a link that a user has put there."""
+    """Return the server's own folder on a mounted file system, and make the folder if it is missing. A link is refused,
+    because root must not follow a link that a user has put there."""
     folder = Path(mount, STATE_FOLDER)
     if not os.path.ismount(os.path.realpath(mount)) and f" {mount} " not in Path("/proc/self/mountinfo").read_text():
         raise OSError(f"nothing is mounted on {mount}")

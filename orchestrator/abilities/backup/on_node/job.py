@@ -26,7 +26,7 @@ RATE_SECONDS = 600
 
 
 class Job(ABC):
-    """Shows its progress in the file `state`."""
+    """A backup or a restore on this node. It shows its progress in the file `state`."""
 
     def __init__(self, request: dict[str, Any]) -> None:
         self.request, self.restic = request, Restic(request)
@@ -36,7 +36,7 @@ class Job(ABC):
         self.readings: deque[tuple[float, int]] = deque()
 
     def show(self, stage: str, done: int = 0, total: int = 0) -> None:
-        """`done`, `total`: bytes."""
+        """Write the stage, the progress and the time left to the file `state`. `done`, `total`: bytes."""
         now = time.monotonic()
         if stage != self.state["stage"]:
             self.readings.clear()
@@ -50,11 +50,12 @@ class Job(ABC):
 
     @abstractmethod
     def run(self) -> None:
-        """Records its failure, and raises none."""
+        """Do the job's work. A failure is recorded, not raised."""
 
 
 def run_job(request: dict[str, Any], kind: type[Job]) -> None:
-    """The lock on descriptor 9 shows that the job runs, to a shell that starts no process."""
+    """Run a job in this process. The lock on descriptor 9 lets a shell see that the job runs, without starting a
+    process."""
     folder = Path(request["job_folder"])
     (folder / "request").unlink()
     os.dup2(os.open(folder / "lock", os.O_CREAT | os.O_WRONLY, 0o600), 9, inheritable=False)
@@ -70,7 +71,7 @@ def run_job(request: dict[str, Any], kind: type[Job]) -> None:
 
 
 def is_job_running(folder: Path) -> bool:
-    """Also while it ends."""
+    """Whether a job holds the lock in this folder. A job that is ending still holds it."""
     with (folder / "lock").open("a") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -80,7 +81,8 @@ def is_job_running(folder: Path) -> bool:
 
 
 def unit_settings(kind: str, version: str) -> list[str]:
-    """`version`: as systemd prints it. If the kernel kills restic for its memory, the job has to stay and record that."""
+    """Return the systemd properties for a job's unit. `version`: as systemd prints it. If the kernel kills restic for
+    its memory, the job has to stay and record that."""
     settings = ["KillMode=mixed", f"TimeoutStopSec={END_SECONDS + 5}"]
     found = re.search(r"\d+", version)
     if found and int(found.group()) >= FIRST_SYSTEMD_WITH_OOM_POLICY:
@@ -91,7 +93,8 @@ def unit_settings(kind: str, version: str) -> list[str]:
 
 
 def start_job(request: dict[str, Any]) -> dict[str, Any]:
-    """Returns the job's first state. As a unit of its own, it outlives SSH sessions and the supervisor."""
+    """Start a job in the background, and return its first state. As a unit of its own, the job outlives SSH sessions
+    and the supervisor."""
     folder = Path(request["job_folder"])
     folder.parent.mkdir(exist_ok=True)
     folder.mkdir(0o700, exist_ok=True)
@@ -121,7 +124,7 @@ def start_job(request: dict[str, Any]) -> dict[str, Any]:
 
 
 def stop_job(request: dict[str, Any]) -> None:
-    """Returns when it has ended."""
+    """Stop the running job, if there is one, and wait until it has ended."""
     folder = Path(request["job_folder"])
     if is_job_running(folder):
         os.kill(int((folder / "state").read_text().split()[0]), signal.SIGTERM)

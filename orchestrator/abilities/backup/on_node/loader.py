@@ -14,7 +14,8 @@ PACKAGE = "orchestrator.abilities.backup.on_node"
 
 
 def load_and_run() -> None:
-    """An import finds a module in `sys.modules` without its packages."""
+    """Load the modules that the request brings, and run the call or the job. An import finds a module in `sys.modules`
+    without its packages."""
     is_job = len(sys.argv) > 1
     request = json.loads(Path(sys.argv[1]).read_text() if is_job else sys.stdin.read())
     for name in MODULES:

@@ -22,7 +22,8 @@ def stored_record(request: dict[str, Any]) -> dict[str, int]:
 
 
 def keep_record(request: dict[str, Any]) -> None:
-    """The times of the last successes also go where every look finds them."""
+    """Store the request's record on this node. The times of the last successes also go into the folder that every look
+    reads."""
     record, path = request["record"], Path(request["record_file"])
     found = stored_record(request).get("format", FORMAT)
     if found > FORMAT:

@@ -34,19 +34,20 @@ STACK_LINE = re.compile(r"\t\S+\.(go|s):\d+$|(github\.com/|golang\.org/|main\.|r
 
 
 class Restic:
-    """The secrets are in its environment, which only root can read."""
+    """Runs restic on the request's repository. The secrets are in restic's environment, which only root can read."""
 
     def __init__(self, request: dict[str, Any]) -> None:
         self.request = request
         self.environment = {"PATH": PATH, "HOME": "/root", "RESTIC_PROGRESS_FPS": "0.5", **request["environment"]}
 
     def version(self) -> tuple[int, ...]:
-        """Such as (0, 18)."""
+        """Return restic's major and minor version, such as (0, 18)."""
         found = re.search(r"(\d+)\.(\d+)", run_tool("restic", "version"))
         return tuple(map(int, found.groups())) if found else (0, 0)
 
     def omit_device_numbers(self) -> None:
-        """A snapshot's device number changes with each new version, and restic would then store all folders again.
+        """Make restic leave device numbers out of the backup, if it has that feature. A snapshot's device number
+        changes with each new version, and restic would then store all folders again.
 
         restic is asked first, because it refuses a feature that it does not know. The owner's own features stay."""
         if self.version() >= FIRST_RESTIC_WITH_FEATURES and DEVICE_FEATURE in run_tool("restic", "features").split():
@@ -55,7 +56,8 @@ class Restic:
     def run(
         self, stage: str, *words: str, folder: str = "/", hear: Callable[[Any], None] = lambda _: None, limit: int = 0
     ) -> None:
-        """`hear` gets each line of JSON. With a `limit` in seconds, restic's many retries are not waited for."""
+        """Run a command of restic, and raise JobError if it fails. `hear` gets each line of JSON. With a `limit` in
+        seconds, restic's many retries are not waited for."""
         if shutil.which("restic") is None:
             raise JobError(stage, "restic is not installed", NOT_FOUND)
         argv, said = ("restic", "--cache-dir", f"{self.request['cache']}/restic", *words), Complaints()
@@ -79,7 +81,8 @@ class Restic:
             raise JobError(stage, f"{said.text}\n{killed}".strip() if code < 0 else said.text, code)
 
     def open(self, *, may_create: bool = False) -> None:
-        """Fails soon if the repository cannot be used."""
+        """Check that the repository can be used, and fail soon if it cannot. With `may_create`, a missing repository is
+        created."""
         try:
             self.run("open", "--no-lock", "cat", "config", limit=OPEN_SECONDS)
         except JobError as error:
@@ -90,7 +93,8 @@ class Restic:
             self.run("open", "init", limit=OPEN_SECONDS)
 
     def snapshots(self) -> list[dict[str, str]]:
-        """Ours, the oldest first. Each is its tags, with `id` and `cluster`."""
+        """Return the snapshots that this program has made, oldest first. Each is a dict of its tags, with `id` and
+        `cluster`."""
         lists: list[Any] = []
         self.run("open", "--no-lock", "snapshots", "--json", "--tag", TAG, hear=lists.append)
         found = [
@@ -118,7 +122,8 @@ class Complaints:
         self.retries = 0
 
     def take(self, line: str) -> Any:
-        """Returns a result, or keeps the line."""
+        """Return the result in a line of restic's output. If the line has no result, keep it as a complaint and return
+        None."""
         message = None
         with suppress(ValueError):
             message = json.loads(line) if line.startswith(("{", "[")) else None
@@ -136,21 +141,22 @@ class Complaints:
 
     @property
     def text(self) -> str:
-        """All that was kept."""
+        """The kept lines as one text."""
         return "\n".join((*self.first, *self.last))
 
     def retries_for(self, sign: str) -> bool:
-        """restic tries again after such an error."""
+        """Whether a kept line says that restic retries after an error that matches `sign`."""
         return any("retrying after" in one and re.search(sign, one, re.I) for one in (*self.first, *self.last))
 
 
 def is_on_mounted_disk(folder: Path) -> bool:
-    """A mount point without its disk is a folder too, but the other node cannot reach that one."""
+    """Whether the folder exists on another file system than the root. A mount point without its disk is a folder too,
+    but the other node cannot reach that folder."""
     return folder.is_dir() and folder.stat().st_dev != Path("/").stat().st_dev
 
 
 def end_politely(process: subprocess.Popen[str]) -> None:
-    """restic removes its lock after SIGINT."""
+    """End restic with SIGINT, so that it removes its lock. Kill it if it does not end in time."""
     if process.poll() is None:
         process.send_signal(signal.SIGINT)
         try:
@@ -160,12 +166,12 @@ def end_politely(process: subprocess.Popen[str]) -> None:
 
 
 def literal_pattern(path: str) -> str:
-    """Matches only this path."""
+    """Escape a path, so that it matches only itself as a pattern of restic."""
     return re.sub(r"([\\*?\[\]])", r"\\\1", path)
 
 
 def complete_backups(snapshots: list[dict[str, str]]) -> list[dict[str, Any]]:
-    """Those that have all their snapshots. A file system without any file has none."""
+    """Return the backups that have all their snapshots. A file system without any file has no snapshot."""
     found = []
     parts = {(one["time"], one["mount"]): one["id"] for one in snapshots if "mount" in one}
     for last in (one for one in snapshots if "pair" in one):

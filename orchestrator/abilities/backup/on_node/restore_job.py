@@ -30,10 +30,11 @@ from orchestrator.abilities.backup.on_node.restic import fetch_settings
 
 
 class Restore(Job):
-    """Each file system is marked until all is there, and the layer `users` does not start on one with that mark."""
+    """The job that restores a backup. Each file system is marked until the restore is complete, and the layer `users`
+    does not start on a marked one."""
 
     def run(self) -> None:
-        """See Job."""
+        """Restore the backup, and put any failure into the job's state."""
         try:
             self._restore()
         except Exception as error:  # noqa: BLE001 - nobody may be listening, so the state has to tell of every error
@@ -52,7 +53,8 @@ class Restore(Job):
             run_tool("sync", str(folder))
 
     def _fill(self, folders: list[Path], first: Path) -> None:
-        """`folders`: the server's folder on each file system. `first`: the one for the users."""
+        """Mark the file systems, restore the users and the files, and note which backup was restored. `folders`: the
+        server's folder on each file system. `first`: the one for the users."""
         backup, mounts, version = self.request["backup"], self.request["mounts"], self.restic.version()
         for folder in folders:
             remove(folder / RESTORED_FILE)
@@ -113,7 +115,8 @@ class Restore(Job):
             self._give_databases_to_ctdb(source, number)
 
     def _give_databases_to_ctdb(self, source: Path, number: int) -> None:
-        """Of the nodes' copies ctdb keeps the one with the highest sequence number, so these get the time as theirs."""
+        """Convert Samba's databases and install them for ctdb. They get the time as their sequence number, because ctdb
+        keeps the nodes' copy with the highest one."""
         sequence = "".join(f"\\{byte:02X}" for byte in int(time.time()).to_bytes(8, sys.byteorder))
         for plain in (source / name for name in DATABASES if (source / name).is_file()):
             converted = plain.with_suffix(".ctdb")
