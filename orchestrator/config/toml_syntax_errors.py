@@ -28,6 +28,8 @@ MOST_LINES = 50
 ITEM = re.compile(r"([\[,=]\s*)([^\s\"'\[\]{},=][^,\]}=\"']*?)(?=\s*[,\]}])")
 """A value without quotes, in a list or a table."""
 QUOTES = "\"'\u201c\u201d\u201e\u2018\u2019"
+AFTER_VALUE = ",; \t"
+"""What other languages put after a value."""
 BACKSLASH = "a \\ between \" begins a special character. For text with a \\, use '"
 FOREIGN_COMMENT = re.compile(r"(.*?\S)\s+(?://|;)\s*\S.*")
 """A line with a comment behind it, as other languages write it."""
@@ -186,7 +188,7 @@ def _diagnose_bad_line(lines: list[str], number: int, words: str) -> LineCorrect
             if known
             else LineCorrection("a key, = and a value were expected, or # before a comment")
         )
-    if not value:
+    if not value.strip(AFTER_VALUE):
         return LineCorrection("a value was expected after =", f'{key} = ""', sure=False)
     if pair["sign"] == ":":
         return LineCorrection("= was expected in place of :", _first_valid_correction(key, value, otherwise).line)
@@ -216,7 +218,8 @@ def _first_valid_correction(key: str, value: str, otherwise: LineCorrection) -> 
 
 def _candidate_value_corrections(value: str, types: frozenset[Any]) -> Iterator[tuple[str, str]]:
     """What may have been meant by a value, the most likely first. `types`: those that the key can have."""
-    ended = value.rstrip(",; \t")
+    if not (ended := value.rstrip(AFTER_VALUE)):
+        return
     yield "= was expected between key and value", value
     yield "nothing was expected after the value", ended
     if types and types <= {int, float}:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -136,6 +137,14 @@ def test_any_bytes_are_read_or_say_where_they_are_wrong(tmp_path: Path, data: by
     path = tmp_path / "cluster.toml"
     path.write_bytes(data)
     assert says_where(path)
+
+
+@pytest.mark.parametrize("start", ["", "name", "name ", "name = ", "name: ", "my name = "])
+def test_a_line_that_ends_in_punctuation_is_read_or_says_where_it_is_wrong(tmp_path: Path, start: str) -> None:
+    path = tmp_path / "cluster.toml"
+    for signs in product(",;:=.\"'[]{}\\/-#", ("", ";")):
+        path.write_text(f"[cluster]\n{start}{''.join(signs)}\n")
+        assert says_where(path)
 
 
 GOOD = SAMPLES[1]
