@@ -70,6 +70,6 @@ def _forecast_to_json(forecast: Forecast) -> dict[str, object]:
         "fault": forecast.fault,
         "serving": list(forecast.serving),
         "needs_person": forecast.needs_person,
-        "seconds": forecast.seconds,
+        "seconds": None if forecast.seconds is None else round(forecast.seconds, 1),
         "summary": forecast.sentence,
     }

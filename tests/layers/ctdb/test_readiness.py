@@ -85,6 +85,13 @@ def test_a_drill_corrects_both_figures_and_its_record_has_each_address(config):
     assert next(one for one in build_forecaster(config, facts).all_faults() if "network" in one.fault).seconds == 39
 
 
+def test_the_forecast_repeats_the_figure_of_a_drill_exactly(config):
+    for pause in (tenths / 10 for tenths in range(240, 260)):
+        drill = DrillRecord(1, DrillResult.PASSED, OTHER, ONE, pause)
+        facts = changed(seen(config), ONE, records=RecordsOnNode(drill=drill))
+        assert promises(config, facts)[f"{OTHER} dies"] == pause
+
+
 @pytest.mark.parametrize(
     "rehearsal", [Rehearsal(5, True, (NO_HELPER,)), Rehearsal(STALE_SECONDS + 1, True), Rehearsal(5, False)]
 )
