@@ -257,6 +257,13 @@ def test_the_domain_may_be_missing_in_the_definition():
     }
 
 
+def test_a_file_without_a_section_for_its_node_does_not_hide_the_definition_of_the_peer():
+    found = [survey_of("fs1", "elsewhere.84.txt"), survey_of("fs2", "own.84.txt")]
+    for order in (found, found[::-1]):
+        config, left_out = config_from_surveys({one.name: SshDestination(one.typed) for one in found}, order)
+        assert (list(config.resource), left_out) == (["r0"], ())
+
+
 def test_a_definition_with_ipv6_is_as_it_is():
     dump = re.sub(r"ipv4 192\.0\.2\.(\d)", r"ipv6 [fd00::\1]", (CAPTURES / "dump/own.84.txt").read_text())
     found = [NodeSurvey(name, name, "8.4.11", defined=parse_definitions(dump)) for name in ("fs1", "fs2")]

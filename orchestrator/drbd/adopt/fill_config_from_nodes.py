@@ -71,8 +71,8 @@ def definitions_by_resource(surveys: Iterable[NodeSurvey]) -> dict[str, DefinedR
     found: dict[str, DefinedResource] = {}
     for survey in surveys:
         for one in survey.defined:
-            if not one.ignored or one.name not in found:
-                found.setdefault(one.name, one)
+            if one.name not in found or (found[one.name].ignored and not one.ignored):
+                found[one.name] = one
     return found
 
 

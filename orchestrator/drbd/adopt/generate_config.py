@@ -109,7 +109,7 @@ def config_from_surveys(
                 f"{name} is left out: it is stacked on another resource, and stacked resources are not supported"
             )
         elif missing:
-            left.append(f"{name} is left out: {' and '.join(missing)} has no part in it")
+            left.append(f"{name} is left out: it is not defined for {' and '.join(missing)}")
         else:
             resources[name] = ResourceSection()
     config = evolve(config, cluster=ClusterSection(named), resource=resources)
