@@ -78,8 +78,9 @@ def init(
 ) -> int:
     """Write a cluster.toml for two blank servers, or for a pair that exists.
 
-    NODE is what you type after `ssh`: a name, an alias, USER@HOST or HOST:PORT. It reads what is on the nodes, changes
-    nothing there, and shows what it found. From a pair with `on_nodes`, it fetches the file that is in force.
+    NODE is what you type after `ssh`: a name, an alias, USER@HOST or HOST:PORT. `init` reads what is on the nodes, and
+    shows what it found. It changes nothing there, except that --from-sheet installs restic. From a pair with
+    `on_nodes`, it fetches the file that is in force.
 
     For blank servers it asks a few questions, and describes a file server. The options answer these questions."""
     from orchestrator.render import print_cluster_state

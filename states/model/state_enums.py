@@ -1,5 +1,4 @@
-"""The enums for states, in the field's own words. Every enum that describes something seen has an explicit UNKNOWN, and
-UNKNOWN never means "down".
+"""The enums for states, in the field's own words. UNKNOWN is a value of its own, and never means "down".
 
 Spelling follows `drbdsetup events2` (drbd-utils 9.22, which speaks DRBD 9's words for 8.4 kernels too).
 """
