@@ -79,7 +79,7 @@ def supervise(
 
     It runs until SIGTERM. SIGHUP makes it read cluster.toml again. Commands that you type (`up`, `down`, ...) go
     first: the supervisor lets go of the nodes for them. The exit code is 75 if another supervisor watches the cluster
-    already, unless you give --standby."""
+    already. With --standby, or with on_nodes in cluster.toml, it waits for its turn instead."""
     paths = configs or (obj["config"] or Path("cluster.toml"),)
     if only_check:
         return _dry_run_all_clusters(paths, as_json=as_json)
