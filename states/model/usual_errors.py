@@ -5,8 +5,12 @@ from __future__ import annotations
 
 import re
 
-IO_ERROR = r"Input/output error|I/O error|Local IO failed|IO error\(s\) occurred"
+IO_ERROR = r"Input/output error|(?<!echo: )(?<!printf: )I/O error|Local IO failed|IO error\(s\) occurred"
+"""Debian's /bin/sh calls each failed write of `echo` or `printf` an I/O error, also one to a full file system."""
 USUAL_ERRORS = {
+    # systemd has not started the unit at all, so the lines of its log that follow are from an earlier run.
+    r"Unit \S+ is masked": "type `systemctl unmask` with the name of the unit that is masked",
+    r"A dependency job for \S+ failed": "repair the unit that this one depends on. `systemctl --failed` names it",
     r"out-of-data-space|no free (?:data|metadata) space": "enlarge the thin pool that `lvs` shows as full, with `lvextend`",
     r"Invalidating snapshot": "remove the full snapshot that `lvs` shows, with `lvremove`",
     r"too small for target|exceeds size of device|[Aa]ttempt to access beyond end|last sector read failed": (
@@ -33,9 +37,9 @@ USUAL_ERRORS = {
     r"Address already in use": "stop the program that has the port. `ss -tulpn` names it",
     r"status=21[67]/": "create the unit's user and group, with the numbers that they have on the other node",
     r"status=203/EXEC": "install the program that the unit starts, or make it executable",
-    r"Unit \S+ is masked": "type `systemctl unmask` with the name of the unit that is masked",
     r"start-limit-hit": "correct what the unit's log complains of, and type `systemctl reset-failed`",
     r"target is busy|is still in use:|held open by someone": "end what uses the device. `fuser -vm` and `lsblk` show it",
+    r"(?:echo|printf): I/O error": "find out why a file cannot be written. `df -h` shows a full file system, and `dmesg` a disk that fails",
 }
 """The first one that fits counts, so causes precede their effects."""
 READ_THE_LOG = "correct what the quoted message complains of. `journalctl -e` there has what came before it"

@@ -263,6 +263,8 @@ def test_nfs_clients_get_the_other_node_if_their_server_does_not_start(pair):
     assert held(pair, other) == list(ADDRESSES)
     print(said := pair.run("status").out)
     assert "systemctl unmask" in " ".join(said.split())
+    assert "nfs-mountd.service is masked" in " ".join(said.split())
+    assert "I/O error" not in pair.sh(node, "journalctl -u nfs-server")
     pair.sh(node, "systemctl unmask nfs-mountd")
     for words in (["up"], ["move", "--back"]):
         assert status(pair)["advice"]["argv"][-len(words) :] == words

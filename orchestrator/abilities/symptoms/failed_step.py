@@ -36,11 +36,21 @@ async def explain_and_record_failure(remote: NodeScriptRunner, failed: StepFaile
         said = "\n".join((failed.evidence, *(f"kernel: {line}" for line in lines)))
         task = task_after_failure(step, said, _device_to_mount(remote.config, step))
         failed = evolve(failed, evidence=said, remedy=task_then_retry_advice(task))
-        short = said if len(said) <= RECORDED_CHARACTERS else f"...{said[-RECORDED_CHARACTERS:]}"
-        record = RecordedFailure(step.key, step.description, short, task.words, "" if step.kind.stops else step.layer)
+        layer = "" if step.kind.stops else step.layer
+        record = RecordedFailure(step.key, step.description, shorten_for_record(said), task.words, layer)
         call = ("record_failure", step.key, json.dumps(asdict(record)))
         await ask_node(transport, step.node, [call], CommandEffect.IDEMPOTENT)
     return failed
+
+
+def shorten_for_record(said: str) -> str:
+    """Keep the first line, which is usually the program's own complaint, and the newest lines of the logs."""
+    if len(said) <= RECORDED_CHARACTERS:
+        return said
+    first = said.partition("\n")[0][: RECORDED_CHARACTERS // 3]
+    end = said[len(first) - RECORDED_CHARACTERS :]
+    whole_lines = end.partition("\n")[2]
+    return f"{first}\n...\n{whole_lines or end}"
 
 
 def parse_recorded_failures(text: str) -> Iterator[RecordedFailure]:
