@@ -21,13 +21,28 @@ await() { # SECONDS COMMAND...: until it succeeds
 ticks() { now; tick=$((${uptime%.*} * 100 + 1${uptime#*.} - 100)); } # into $tick: hundredths of a second since boot; 08 would be no number
 
 service() { # start|stop UNIT
-	local code
+	local code uptime tick
+	ticks
 	# During a hand-over systemd has a stop job for the unit already, and that job waits for the hand-over.
 	if [ "$1" = stop ] && [ -e $LEAVING_FILE ]; then systemctl --job-mode=ignore-dependencies stop "$2"
 	else systemctl "$1" "$2"; fi && return
 	code=$?
-	systemctl status --no-pager -n 15 "$2" 2>&1
+	show_unit "$2" "$tick"
 	return $code
+}
+
+# The log of an earlier run would suggest a wrong cause. It has the right one only if systemd refuses another try.
+show_unit() { # UNIT TICK: its state, and its log since then
+	local since="$2" shown line logged old=''
+	shown=$(systemctl status --no-pager -n 15 --output=short-monotonic "$1" 2>&1)
+	case $shown in *'Start request repeated too quickly'*) since=0 ;; esac
+	printf '%s\n' "$shown" | while IFS= read -r line; do
+		case $line in '['*[0-9].[0-9][0-9][0-9][0-9][0-9][0-9]'] '*) # further lines of an entry have no time
+			logged=${line%%]*} && logged=${logged%????} && logged=${logged#?} && logged=${logged##* }
+			if [ $((${logged%.*} * 100 + 1${logged#*.} - 100)) -lt "$since" ]; then old=yes; else old=''; fi ;;
+		esac
+		[ -n "$old" ] || printf '%s\n' "$line"
+	done
 }
 
 at_primary() { is_primary "$1" || { printf 'drbd%s is not Primary here any more\n' "$1"; return 76; }; }

@@ -8,9 +8,7 @@ import re
 IO_ERROR = r"Input/output error|(?<!echo: )(?<!printf: )I/O error|Local IO failed|IO error\(s\) occurred"
 """Debian's /bin/sh calls each failed write of `echo` or `printf` an I/O error, also one to a full file system."""
 USUAL_ERRORS = {
-    # systemd has not started the unit at all, so the lines of its log that follow are from an earlier run.
     r"Unit \S+ is masked": "type `systemctl unmask` with the name of the unit that is masked",
-    r"A dependency job for \S+ failed": "repair the unit that this one depends on. `systemctl --failed` names it",
     r"out-of-data-space|no free (?:data|metadata) space": "enlarge the thin pool that `lvs` shows as full, with `lvextend`",
     r"Invalidating snapshot": "remove the full snapshot that `lvs` shows, with `lvremove`",
     r"too small for target|exceeds size of device|[Aa]ttempt to access beyond end|last sector read failed": (
@@ -35,6 +33,8 @@ USUAL_ERRORS = {
     r"file system withdr[ae]w|about to withdraw": "read with `dmesg` why GFS2 has given up, "
     "and go on as `orchestrate explain 'a hung layer'` describes",
     r"Address already in use": "stop the program that has the port. `ss -tulpn` names it",
+    # The unit has not run, so the exit codes that systemd shows for it are from an earlier run.
+    r"A dependency job for \S+ failed": "repair the unit that this one depends on. `systemctl --failed` names it",
     r"status=21[67]/": "create the unit's user and group, with the numbers that they have on the other node",
     r"status=203/EXEC": "install the program that the unit starts, or make it executable",
     r"start-limit-hit": "correct what the unit's log complains of, and type `systemctl reset-failed`",

@@ -20,6 +20,14 @@ __all__ = ["pair"]  # fixtures
 
 pytestmark = pytest.mark.timeout(1200)  # a busy machine takes minutes for the first copy alone
 
+FAILED_BEFORE_AND_FAILS_OTHERWISE = """
+sed -i 's|^ExecStart=|ExecStartPre=/bin/sh -c "cat /run/complaint; journalctl --sync; exit 1"\\n&|' \\
+    /etc/systemd/system/notes.service
+systemctl daemon-reload
+echo 'Input/output error' >/run/complaint
+! systemctl start notes && systemctl status notes | grep 'Input/output error' && echo 'Address already in use' >/run/complaint
+"""
+
 
 def nothing_lost(pair, writer, node, event):
     """The node that serves has every line that the client was promised."""
@@ -51,15 +59,13 @@ def test_nothing_is_stopped_while_somebody_uses_the_file_system(pair):
 
 @pytest.mark.long
 def test_a_service_that_cannot_start_there_is_started_where_it_was(pair):
-    pair.sh(
-        N2,
-        "rm /usr/local/lib/notes.pl; sed -i 's/^ExecStart=/ExecStartPre=\\/bin\\/false\\n&/' "
-        "/etc/systemd/system/notes.service; systemctl daemon-reload",
-    )
+    pair.sh(N2, FAILED_BEFORE_AND_FAILS_OTHERWISE)
     with writing(pair.lab) as writer:
         said = pair.run("move", "notes")
     assert said.code == 4
     assert f"notes runs on {N1} again." in said.err
+    assert "ss -tulpn" in said.err
+    assert "Input/output error" not in said.err
     nothing_lost(pair, writer, N1, "a move that failed")
 
 
