@@ -106,13 +106,13 @@ stop_serving() { # a lockd that stops has statd forget its clients, although the
 
 # They would keep the mount busy. lockd may still run, and GFS2 can grant it a lock while it stops ("dangling lock").
 # unlock_filesystem is not used: from Linux 6.9 on it also reads the state of NFS 4, and some kernels crash if the server has freed that.
-# A write fails while locks through another address remain, which the shell would log as an I/O error. If locks remain at the end, the
-# unmount reports that.
+# unlock_ip refuses IPv6 addresses. A write also fails while locks through another address remain, which the shell would log as an
+# I/O error. If locks remain at the end, the unmount reports that.
 drop_locks_of_lockd() {
 	local own
-	echo "$address" >/proc/fs/nfsd/unlock_ip
-	ip -o addr | while read -r _ _ _ own _; do echo "${own%/*}" >/proc/fs/nfsd/unlock_ip; done
-} 2>/dev/null
+	echo "$address" >/proc/fs/nfsd/unlock_ip 2>/dev/null
+	ip -4 -o addr | while read -r _ _ _ own _; do echo "${own%/*}" >/proc/fs/nfsd/unlock_ip 2>/dev/null; done
+}
 
 release_state() { # a node that mounts NFSv3 itself keeps its lockd, and needs statd again
 	[ -e $NFS_SETTINGS_FILE ] || return 0
