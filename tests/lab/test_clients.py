@@ -69,6 +69,7 @@ def test_no_work_and_no_right_is_lost_and_nfs_notices_only_a_pause(server, event
     server.change_rights(chance)
     used, since = server.node_in_use(), time.time()
     event(Scene(server, owner, chance, used, *set(NODES) - {used}))
+    assert server.stalled_clients() == []
     assert server.findings_of_users(since) == []
     print("", *(noticed(server.crowd.attempts, client, since) for client in server.crowd.habits_of), sep="\n")
     assert not server.one_serves or server.node_in_use() != used
