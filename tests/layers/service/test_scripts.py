@@ -240,6 +240,7 @@ def test_a_process_that_is_not_of_its_units_and_uses_the_folder_keeps_the_servic
     (process / "comm").write_text("bash\n")
     (process / "cgroup").write_text(version.format(group))
     (tmp_path / "mounts").write_text("/dev/drbd1 /srv/files ext4 rw 0 0\n")
+    (tmp_path / "uptime").write_text("46.05 15.23\n")
     script = SCRIPT.replace("/proc/", f"{tmp_path}/")
     said = run(
         "sh",
