@@ -98,7 +98,7 @@ def describe_this_run(command: str, now: float) -> str:
         user = getpass.getuser()
     except (KeyError, OSError):  # a container's user may have no name
         user = str(os.getuid())
-    return f"{command} {user}@{socket.gethostname()} {now:.0f}"
+    return f"{command} {user}@{socket.gethostname()} {int(now)}"
 
 
 def describe_other_run(who: str) -> str:

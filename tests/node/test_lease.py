@@ -368,7 +368,7 @@ def test_who_is_not_root_is_told_so_and_not_of_a_full_disk(tmp_path: Path, user:
 
 def test_whose_lease_it_is_is_said_in_words(tmp_path: Path) -> None:
     """A version that writes no words may have taken it since: then they are about nobody."""
-    began = datetime.now().astimezone().replace(hour=14, minute=2)
+    began = datetime.now().astimezone().replace(hour=14, minute=2, second=0, microsecond=0)
     name = f"lease_who='up root@admin1 {began.timestamp():.0f}'"
     far_side(tmp_path, f"{name}; lease_take one 30 -")
     held = parse_lease_held("nas01", far_side(tmp_path, "lease_take other 30 -").stdout)
@@ -389,6 +389,11 @@ def test_a_run_that_began_on_another_day_is_said_with_its_date() -> None:
     who = describe_other_run(f"supervise root@admin1 {began.timestamp():.0f}")
     assert who == "Another `orchestrate supervise` (root@admin1, since 2026-03-01 14:02)"
     assert describe_other_run("") == ""
+
+
+def test_a_run_that_began_just_before_midnight_keeps_its_day_and_minute() -> None:
+    began = datetime(2026, 3, 1, 23, 59, 59, 900_000).astimezone()
+    assert describe_other_run(describe_this_run("up", began.timestamp())).endswith("since 2026-03-01 23:59)")
 
 
 def test_a_run_has_a_name_for_people() -> None:
