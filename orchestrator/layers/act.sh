@@ -33,13 +33,19 @@ service() { # start|stop UNIT
 
 # The log of an earlier run would suggest a wrong cause. It has the right one only if systemd refuses another try.
 show_unit() { # UNIT TICK: its state, and its log since then
-	local since="$2" shown line logged old=''
+	local shown recent
 	shown=$(systemctl status --no-pager -n 15 --output=short-monotonic "$1" 2>&1)
-	case $shown in *'Start request repeated too quickly'*) since=0 ;; esac
-	printf '%s\n' "$shown" | while IFS= read -r line; do
+	recent=$(printf '%s\n' "$shown" | drop_entries_before "$2")
+	case $recent in *'Start request repeated too quickly'*) recent=$shown ;; esac
+	printf '%s\n' "$recent"
+}
+
+drop_entries_before() { # TICK: filters a log in the format short-monotonic
+	local line logged old=''
+	while IFS= read -r line; do
 		case $line in '['*[0-9].[0-9][0-9][0-9][0-9][0-9][0-9]'] '*) # further lines of an entry have no time
 			logged=${line%%]*} && logged=${logged%????} && logged=${logged#?} && logged=${logged##* }
-			if [ $((${logged%.*} * 100 + 1${logged#*.} - 100)) -lt "$since" ]; then old=yes; else old=''; fi ;;
+			if [ $((${logged%.*} * 100 + 1${logged#*.} - 100)) -lt "$1" ]; then old=yes; else old=''; fi ;;
 		esac
 		[ -n "$old" ] || printf '%s\n' "$line"
 	done

@@ -76,3 +76,11 @@ def test_a_noted_python_is_not_started_until_it_is_gone(on, tmp_path):
     assert on("a", "PATH=/nowhere; look_python") == first
     (tmp_path / "a/python").write_text("/nowhere/python3 /nowhere/python3.11 / x86_64 glibc 2.36 0\n")
     assert on("a", "PATH=/nowhere; look_python").startswith("python-gone /nowhere/python3.11\nlacks python3\n")
+
+
+def test_a_unit_that_does_not_restart_is_explained_by_its_log_since_then(on, tmp_path):
+    stand_ins = f"""UNITS={tmp_path} clock=500.08
+    now() {{ uptime=$clock; }}
+    systemctl() {{ [ "$1" != restart ] || {{ clock=590.91; return 1; }}; }}
+    journalctl() {{ echo "$*"; }}"""
+    assert on("a", f"{stand_ins}\nenable_unit orchestrate-node || echo failed").endswith("--since -92s\nfailed\n")

@@ -50,6 +50,11 @@ def test_a_unit_that_systemd_has_given_up_is_explained_by_its_earlier_tries():
     assert "ss -tulpn" in way_on(fail_unit("start", 46.05, FAILED, *log))
 
 
+def test_a_start_limit_of_the_past_does_not_bring_old_lines_back():
+    old = (entry(8, "Input/output error"), entry(9, "nfs-server.service: Start request repeated too quickly."))
+    assert "ss -tulpn" in way_on(fail_unit("start", 46.05, FAILED, *old, entry(46.1, "Address already in use")))
+
+
 @pytest.mark.parametrize(("refusal", "advice"), [(MASKED, "systemctl unmask"), (DEPENDENCY, "systemctl --failed")])
 def test_an_earlier_run_does_not_explain_a_unit_that_was_not_started(refusal, advice):
     log = ("    Process: 873 ExecStart=/usr/sbin/rpc.nfsd (code=exited, status=203/EXEC)", entry(9, "I/O error"))

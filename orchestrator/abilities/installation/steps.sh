@@ -148,8 +148,12 @@ run_supervisor() { # OWNER DIGEST NODE...: it has to be able to log in to these
 }
 
 enable_unit() { # UNIT: and start it anew
+	local uptime began
 	systemctl -q enable "$1" && env sync -f $UNITS || return # `enable` also makes systemd read the file
-	systemctl restart "$1" || { journalctl -q -u "$1" -n 8 -o cat; return 1; }
+	now && began=${uptime%.*}
+	systemctl restart "$1" && return
+	now && journalctl -q -u "$1" -n 8 -o cat --since "-$((${uptime%.*} - began + 2))s" # older lines would suggest a wrong cause
+	return 1
 }
 
 remove_unit() { # UNIT
