@@ -111,7 +111,7 @@ check: $(INSTALLED) ## ruff and its format, mypy --strict, shellcheck, and which
 lint: $(INSTALLED) ## only ruff and mypy
 	$(LINT)
 
-lab-test: $(INSTALLED) $(TOOLS) ## only the tests on the lab's real kernels, those that take long as well (three hours); KERNEL=unstable
+lab-test: $(INSTALLED) $(TOOLS) ## only the tests on the lab's real kernels, those that take long as well (many hours); KERNEL=unstable
 	$(PYTEST) tests/lab
 
 lab-counts: $(INSTALLED) $(TOOLS) ## 20 times `up` killed, 20 times the cable cut; STATE=FILE makes it resumable (an hour or more)
