@@ -38,6 +38,7 @@ RECORD_PATHS = {
     "REFUSED_FILE": f"{RUN}/refused",  # UPTIME WORDS of the last refused login
     "GUARD_FILE": f"{RUN}/guard",  # WATCHDOG SECONDS NOTE
     "UNARMED_FILE": f"{RUN}/unarmed",  # the guard's PID; until it has armed the watchdog
+    "NOT_REAL_TIME_FILE": f"{RUN}/guard-not-real-time",  # empty; until a guard gets that priority
     # whether it could take over
     "REHEARSAL_FILE": f"{RUN}/rehearsal",  # UPTIME CHECKSUM JSON; renewed by the node's own supervisor
     "REHEARSAL_WANTED_FILE": f"{RUN}/rehearse",  # empty; until the next rehearsal has ended

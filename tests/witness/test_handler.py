@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import os
 import shlex
+from unittest.mock import Mock
 
 import pytest
 
+from orchestrator.arbiters.witness import guard
 from orchestrator.arbiters.witness.parse import witness_facts
 from orchestrator.layers.fencing.files import fence_script
 from states.arbiters.witness.facts import WitnessFault
@@ -89,6 +91,19 @@ def node(tmp_path):
 def test_a_frozen_primary_wins_and_goes_on(node):
     assert node.handler().wait(30) in (4, 7)
     assert (node.round(), node.device.ask(1, "take r")) == ("r won 1", "lost")
+
+
+@pytest.mark.parametrize("real_time", [True, False])
+def test_the_handler_never_goes_before_the_guard(node, monkeypatch, real_time):
+    (node.root / "guard/run").mkdir(parents=True)
+    (node.root / "guard/run/orchestrate").symlink_to(node.run)
+    monkeypatch.setattr(guard, "ctypes", Mock())
+    for granted in (not real_time, real_time):  # only the last start of the guard counts
+        monkeypatch.setattr(os, "sched_setscheduler", Mock(side_effect=None if granted else PermissionError))
+        guard._go_before_other_programs(node.root / "guard")
+    node.program("renice", f"#!/bin/sh\n: >{node.root}/reniced\n")
+    assert node.handler().wait(30) in (4, 7)
+    assert (node.root / "reniced").exists() == real_time
 
 
 def test_a_given_round_needs_no_witness(node):

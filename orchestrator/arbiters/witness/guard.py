@@ -252,12 +252,21 @@ def _replace_lines(path: Path, *lines: str) -> bool:
     return True
 
 
-def _go_before_other_programs() -> None:
-    """Neither a busy processor nor a lack of memory is to hold the guard up."""
+def _go_before_other_programs(root: Path) -> None:
+    """Keep a busy processor or a lack of memory from holding the guard up.
+
+    A kernel with CONFIG_RT_GROUP_SCHED refuses real-time priority while the cpu controller of cgroups is on. A mark
+    then keeps the fence handler from going before the guard.
+    """
+    refused = root / "run/orchestrate/guard-not-real-time"
+    refused.parent.mkdir(exist_ok=True)
     try:
         os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(1))
     except OSError as error:
         print(f"no real-time priority: {error}", flush=True)
+        _replace_lines(refused)
+    else:
+        refused.unlink(missing_ok=True)
     if ctypes.CDLL(None).mlockall(MCL_CURRENT_AND_FUTURE) != 0:
         print("its memory cannot be locked", flush=True)
 
@@ -282,7 +291,7 @@ def main(settings_file: str) -> None:
     """Run until SIGTERM. After any other end the watchdog runs on, and systemd starts the guard again."""
     settings, root = json.loads(Path(settings_file).read_text()), Path("/")
     signals = _pipe_of_signals()
-    _go_before_other_programs()
+    _go_before_other_programs(root)
     guard = Guard([Service(**one) for one in settings["services"]], settings["withdraw_seconds"], root)
     switch = WatchdogSwitch(Watchdog(settings["watchdog"], settings["watchdog_seconds"], root), root)
 

@@ -13,7 +13,7 @@ REFUSED_AGAIN_SECONDS=600
 
 arbiter_mode() {
 	case ${1:-} in
-	--service) renice -20 -p $$ >/dev/null; mode_service ;; # clients wait for it, so it goes before the load of the node
+	--service) raise_priority; mode_service ;;
 	--give-way) mode_give_way "$2" "${3:-}" ;;
 	--ask-witness) mode_ask_witness "$2" "${3:-}" ;;
 	--shut-out) mode_shut_out "$2" ;;
@@ -23,6 +23,10 @@ arbiter_mode() {
 	*) common_mode "$@" ;;
 	esac
 }
+
+# Clients wait for the handler, so it goes before the load of the node. But the kernel starts it outside of all units, where nice -20
+# leaves all services together 1 % of a core. A guard without real-time priority would then miss the watchdog.
+raise_priority() { [ -e "$NOT_REAL_TIME_FILE" ] || renice -20 -p $$ >/dev/null; }
 
 arbiter_accepts_off() { # a person's word does not count against the witness
 	read_round

@@ -51,7 +51,7 @@ enrol() { # OWNER DIGEST: the witness has got this node's key. The upload has th
 remove_witness() { # A ticket must not outlast the round that it counts with. A witness that is away keeps two useless lines
 	remove_unit orchestrate-witness && remove_unit orchestrate-guard || return
 	[ ! -r "$WITNESS_LOGIN" ] || timeout -k 1 15 ssh -n -F "$WITNESS_LOGIN" witness forget || :
-	rm -f "$TICKET_FILE".* "$ROUND_FILE" "$LAST_TRY_FILE" "$GUARD_FILE" "$FORCING_OUT_FILE"
+	rm -f "$TICKET_FILE".* "$ROUND_FILE" "$LAST_TRY_FILE" "$GUARD_FILE" "$NOT_REAL_TIME_FILE" "$FORCING_OUT_FILE"
 	rm -f "$REFUSED_FILE" "$WITNESS_LOGIN" "$ON_NODE/witness_hosts" "$ON_NODE/witness_lines" "$ON_NODE/guard.py" "$ON_NODE/guard.json"
 	rm -rf "$ON_NODE/guard" "$ON_NODE/enrolled" "$ON_NODE/guarded"
 }
