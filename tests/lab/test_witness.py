@@ -31,10 +31,10 @@ systemctl stop orchestrate-guard
 cd /sys/fs/cgroup
 echo +cpu | tee cgroup.subtree_control system.slice/cgroup.subtree_control
 systemctl start orchestrate-guard
-chrt -p "$(systemctl show -P MainPID orchestrate-guard)"
-cat system.slice/orchestrate-guard.service/cpu.weight
+grep . system.slice/*/cpu.weight | sort -t : -k 2 -n | tail -n 1
 """
-"""The cpu controller is then on before the guard starts, and some kernels refuse it the real-time priority."""
+"""The cpu controller is then on before the guard starts, and some kernels refuse it the real-time priority.
+The script prints the unit with the most weight."""
 LEFT_BEHIND = "ls /etc/systemd/system/orchestrate-[gw]* /etc/orchestrate/node/[gw]* /run/orchestrate/round 2>/dev/null"
 
 
@@ -313,7 +313,7 @@ def fifth_of_a_core(lab, node):
 @pytest.mark.long
 def test_a_slow_and_busy_primary_ends_its_freeze(pair):
     first = pair.serving()
-    print(pair.lab.run(first, GUARD_AS_AFTER_A_BOOT, check=True).stdout)
+    assert "orchestrate-guard" in pair.lab.run(first, GUARD_AS_AFTER_A_BOOT, check=True).stdout
     with pair.resetting(other(first)), pair.losing_nothing("the standby dies beside a busy Primary") as writer:
         writer.patience = writer.connect_seconds = PATIENT_SECONDS
         pair.sh(first, f"systemd-run -u load sh -c {shlex.quote(heavy_load_script(2 * LONGEST_WAIT_SECONDS))}")
