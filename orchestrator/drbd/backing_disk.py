@@ -54,6 +54,8 @@ def parse_backing_disk_facts(text: str, peer: int = 0, path: str = "the device")
         "ordinary": ordinary[1] if ordinary else "",
         "alone_since": int(alone[1], 16) if alone else None,
     }
+    if "\nlvm is activating" in text:
+        return {**found, "activating": True, "signature": f"LVM is still activating {path}"}
     if "\nnodevice" in text:
         return {**found, "signature": f"{path} does not exist"}
     if old_end:

@@ -7,11 +7,19 @@ resolve() { # DISK: into $disk what it is a name of, into $sys where the kernel 
 	sys=/sys/class/block/$name
 }
 
+lvm_is_activating() { # udev starts such a unit for each volume group (lvmautoactivation(7)), and sshd does not wait for it
+	local procs
+	for procs in /sys/fs/cgroup/system.slice/lvm-activate-*.service/cgroup.procs; do
+		[ -r "$procs" ] && read -r _ <"$procs" && return 0
+	done
+	return 1
+}
+
 look_disk() { # DISK MINOR ZEROS ATTACHED NAME
 	resolve "$1"
 	printf 'disk %s\n' "$disk"
 	look_users "$2"
-	[ -b "$disk" ] || { printf 'nodevice\n'; return; }
+	[ -b "$disk" ] || { printf 'nodevice\n'; ! lvm_is_activating || printf 'lvm is activating\n'; return; }
 	printf 'sectors '; first "$sys/size"
 	if [ -e "$sys/partition" ]; then queue=$sys/../queue; else queue=$sys/queue; fi
 	[ ! -r "$queue/logical_block_size" ] || { printf 'sector-bytes '; first "$queue/logical_block_size"; }

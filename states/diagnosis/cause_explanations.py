@@ -39,6 +39,7 @@ from states.machines.resource_pair import (
     primary_safe_to_demote,
 )
 from states.model.clients_network import advice_for_cut_off_node
+from states.model.disk_activation import advise_waiting_for_disk
 from states.model.facts import DrbdGeneration, NodeFacts
 from states.model.generation_identifiers import same_generation
 from states.model.remedy import (
@@ -336,6 +337,8 @@ def _explain_wrong_hostname(case: PairUnderDiagnosis) -> SummaryAndAdvice:
 
 def _explain_missing_backing_device(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     side = next(side for side in case.sides if lacks_backing_device(side))
+    if side.volume.activating:
+        return f"the disk of {side.node} is not ready: {side.volume.signature}", advise_waiting_for_disk(side.node)
     return f"the disk of {side.node} cannot be used: {side.volume.signature}", missing_disk_advice(side)
 
 

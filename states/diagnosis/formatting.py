@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from states.machines.resource_pair import crashed_as_primary
 from states.model.connection_settings import MUST_MATCH_DEFAULTS, differing_settings
+from states.model.disk_activation import DISK_ACTIVATED
 from states.model.facts import NodeFacts
 from states.model.generation_identifiers import JUST_CREATED, Identifiers, MetadataFlag, same_generation
 from states.model.resource_on_node import ResourceOnNode
@@ -25,6 +26,7 @@ AWAITED_EVENT_TEXTS = {
     "answers": "the steps that are under way have ended",
     "claim_ends": "that command has ended",
     "copied": "everything is copied",
+    DISK_ACTIVATED: "LVM has activated the disk",
     "evacuated": "nothing uses the data",
     "moves_again": "the copying goes on",
     "settled": "both nodes show the same",

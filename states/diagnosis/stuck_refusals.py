@@ -6,6 +6,7 @@ from states.diagnosis import Cause, diagnose_without_evidence
 from states.diagnosis.formatting import describe_awaited_event
 from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import Pair, crash_overcount_note
+from states.model.disk_activation import DISK_ACTIVATED, advise_waiting_for_disk
 from states.model.facts import ClusterFacts
 from states.model.goal import Decision, Goal, RefusalKind, Refused, RunLedger, Step, Waiting, WantedResource
 from states.model.layer_names import plain_name
@@ -149,6 +150,8 @@ def _diagnosed_evidence_and_advice(facts: ClusterFacts, pair: Pair, state: Resou
     ]
     if enlarged := next((side.node for side in pair.sides if side.volume.old_end_unread), None):
         return _describe_state_and_sides(state, pair), advise_moving_metadata(pair.wanted, enlarged)
+    if late := next((side.node for side in pair.sides if side.volume.activating), None):
+        return _describe_state_and_sides(state, pair), advise_waiting_for_disk(late)
     if advice is None and state is S.UNKNOWN and unread:
         task = (
             f"the disk of {unread[0]} cannot be read, so look at `dmesg` there. "
@@ -232,6 +235,9 @@ def refusal_for_wait_timeout(
             ),
             RefusalKind.DEADLINE,
         )
+    if waiting.event == DISK_ACTIVATED:
+        seen, late = f"{waiting.why}, after {waited:.0f} s", waiting.nodes[0]
+        return Refused("deadline", f"up {pair.wanted.name}", seen, advise_waiting_for_disk(late), RefusalKind.DEADLINE)
     if state is S.SYNC_STALLED:
         said, advice = _diagnosis_if_informative(pair, facts)
         words = f"nothing was copied for another {waited:.0f} s: {said or '; '.join(map(_describe_side, pair.sides))}"

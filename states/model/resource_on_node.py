@@ -110,6 +110,7 @@ class DrbdVolume:
 
     # the backing disk
     backing_size: int | None = None
+    activating: bool = False  # it does not exist, and LVM is still activating volumes, as it does after a boot
     sector_bytes: int | None = None  # the smallest unit that it reads or writes
     metadata: MetadataState = MetadataState.UNKNOWN
     metadata_of: str = ""  # "8.4" or "9", if the node has the other DRBD, which cannot read it

@@ -47,6 +47,7 @@ from states.model.step_kinds import Action
 from states.planning.decide_per_volume import decide_across_volumes
 from states.planning.doubted_disk_steps import step_to_end_doubt
 from states.planning.during_resync import must_promotion_await_resync
+from states.planning.late_disk import wait_for_late_disks
 from states.planning.sides_for_table_row import target_sides_for_row
 from states.planning.start_without_peer import decide_without_peer
 from states.planning.step_safety_gate import admit_steps, step_for_side
@@ -65,6 +66,8 @@ def decide_sides(run: RunState, wanted: WantedResource, moves: tuple[Step, ...])
     """Decide the next steps for the two sides of a resource. `moves`: the steps that start DRBD's own layers. They are
     sent beside those of the sides."""
     goal, facts, ledger = run.goal, run.facts, run.ledger
+    if not moves and (late := wait_for_late_disks(run, wanted)) is not None:
+        return late
     if goal.skipped_off_nodes(facts) & set(wanted.nodes) or (goal.only and goal.direction is Direction.DOWN):
         return decide_across_volumes(run, wanted, lambda part, one: decide_without_peer(part, one, moves))
     unread = tuple(name for name in wanted.nodes if facts.node(name).generation is DrbdGeneration.UNKNOWN)

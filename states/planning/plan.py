@@ -20,6 +20,7 @@ from states.machines import resource as resources
 from states.machines.all_tables import MACHINES
 from states.machines.resource import worst_pair
 from states.model.copy_age import ledger_preferring_last_primary
+from states.model.disk_activation import DISK_ACTIVATED
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.goal import (
     FreshFactsNeeded,
@@ -144,6 +145,10 @@ def build_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None)
             return Plan(
                 tuple(items), refused=_refusal_instead_of_waiting(answer, facts, wanted[answer.resource]), after=facts
             )
+        if isinstance(answer, Waiting) and answer.event == DISK_ACTIVATED:
+            draft.append_items([_plan_item_for_wait(answer, draft, wanted[answer.resource])])
+            unread = FreshFactsNeeded(answer.nodes, "the disk can be read once LVM has activated it")
+            return Plan(tuple(items), refused=_needs_fresh_facts_refusal(unread), after=facts)
         if (facts, ledger) in been:
             return Plan(tuple(items), refused=_endless_loop_refusal(goal, answer), after=facts)
         been.add((facts, ledger))

@@ -14,7 +14,7 @@ from states.abilities.installation.planned_reboot import (
 )
 from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
-from states.health.problem_kinds import FROZEN, NODE_SLOW, NOT_SERVED, SUSPECT
+from states.health.problem_kinds import FROZEN, NODE_SLOW, NOT_SERVED, SUSPECT, UNSEEN
 from states.health.room import is_still_nearly_full
 from states.health.take_over_alarms import (
     cluster_fences_by_itself,
@@ -23,9 +23,11 @@ from states.health.take_over_alarms import (
 )
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import current_uuids_differ
+from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
 from states.model.problem import Problem
 from states.model.state_enums import Node, Role
+from states.planning.late_disk import may_disk_be_late
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.supervisor_decision import REPAIR_FAILED
 
@@ -126,6 +128,7 @@ class AlarmTimer:
         }
         due = [one for one in seen if one.key in raised or self._is_due(moment, one)]
         waiting = {one.about for one in seen if one not in due and not one.is_outage}
+        confirmed = tuple(one for one in confirmed if not _is_about_late_disk(moment.health.facts, one))
         standing: dict[str, Problem] = {}
         for one in (
             *due,
@@ -149,6 +152,8 @@ class AlarmTimer:
             return age >= OUTAGE_SECONDS  # DRBD freezes before anybody knows which node is lost
         if alarm.kind.must_last_seconds:
             return age >= alarm.kind.must_last_seconds
+        if _is_about_late_disk(facts, alarm):
+            return age > MAX_ALARM_HOLD_SECONDS
         if alarm.kind is NODE_SLOW:
             return age >= SLOW_NODE_SECONDS
         suspect = moment.health.goal.resources.find(alarm.about) if alarm.kind is SUSPECT else None
@@ -191,6 +196,10 @@ def soften_for_onlooker(
         for one in snapshot.moves
     )
     return soften_alarms_during_take_over(alarms, *nodes) if has_just_gone else alarms
+
+
+def _is_about_late_disk(facts: ClusterFacts, alarm: Problem) -> bool:
+    return alarm.kind is UNSEEN and any(may_disk_be_late(node, alarm.about) for node in facts.nodes)
 
 
 def _may_still_hold(moment: Moment, alarm: Problem, waiting: set[str]) -> bool:

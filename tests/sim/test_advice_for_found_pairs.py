@@ -8,21 +8,9 @@ import pytest
 
 from fixtures.obedient import sources
 from fixtures.obedient.administrator import End
-from fixtures.obedient.starts import starts
+from tests.sim.found_pair_support import DISK, walk_after
 
 ONE, OTHER = "linux-nas01", "linux-nas02"
-DISK = "/dev/vg0/data"
-
-
-def walk_after(start, act, source):
-    """`act` has the terminal first, and then the administrator."""
-
-    async def read(terminal):
-        if not terminal.count:
-            await act(terminal, lambda *words: terminal.type("-c", str(terminal.file), *words))
-        return await source(terminal)
-
-    return next(one for one in starts() if one.name == start).walk(0, read)
 
 
 def test_drbd_at_boot_is_one_finding_whose_command_ends_it():
