@@ -116,6 +116,18 @@ blank() { # DISK MINOR NAME: the same eyes as the look's
 	return 76
 }
 
+# COMMAND...: that needs a disk to itself. So does the drbdmeta of a look, for a moment, and any command or supervisor may
+# just be looking. drbdmeta (20) and the kernel (104) then refuse before they change anything
+once_disk_is_free() {
+	local refused code
+	for _ in 1 2 3 4 5 6 7 8 9 10; do
+		refused=$("$@" 2>&1); code=$?
+		case $code:$refused in [!0]*'failed: Device or resource busy'* | 10:*'(104)'*) sleep 0.3 ;; *) break ;; esac
+	done
+	[ -z "$refused" ] || printf '%s\n' "$refused"
+	return $code
+}
+
 # -- the steps ----------------------------------------------------------------------------------------------------------
 create_metadata() { # NAME MINOR DISK
 	blank "$3" "$2" "$1" || return
@@ -142,7 +154,6 @@ attach_disk() { # NAME MINOR DISK CONFIGURED LINKED
 }
 
 attach() { # NAME MINOR CONFIGURED LINKED: disk up, not connected; `up` and `adjust` would connect
-	local refused code
 	[ "$4" = yes ] || each is_apart "$@" || return
 	drop_ticket "$1" || return
 	link_now "$1" "$2"
@@ -155,19 +166,14 @@ attach() { # NAME MINOR CONFIGURED LINKED: disk up, not connected; `up` and `adj
 		case $seen in *"exists device"*) ;; *) $adm new-minor "$1" || return ;; esac
 		$adm peer-device-options "$1" || return # how fast it is copied, and that a tie-breaker needs no bitmap: no other command says so
 	elif [ $old = yes ]; then # 8.3 makes the minor with its disk, and takes the rate of copying from a command of its own
-		$adm attach "$1" && $adm syncer "$1"
+		once_disk_is_free "$adm" attach "$1" && $adm syncer "$1"
 		return
 	elif [ "$3" = no ] || [ -z "$seen" ]; then # the resource may be there with its other volumes
 		$setup new-resource "${1%/*}" || : # it may be there without its minor, and /proc/drbd lists minors
 		number_of "$1"
 		$setup new-minor "${1%/*}" "$2" "$number" || return
 	fi
-	for _ in 1 2 3 4 5 6 7 8 9 10; do # a look at another resource may have the disk open for a moment (104)
-		refused=$($adm attach "$1" 2>&1); code=$?
-		case $code$refused in 10*'(104)'*) sleep 0.3 ;; *) break ;; esac
-	done
-	[ -z "$refused" ] || printf '%s\n' "$refused"
-	return $code
+	once_disk_is_free "$adm" attach "$1"
 }
 
 demote() { # NAME MINOR: a look of ours or udev may just be reading the device; who holds it for three seconds is somebody (-12)
@@ -266,8 +272,8 @@ distrust() { # NAME MINOR DISK IDENTIFIERS: what is on this disk counts as old, 
 	for holder in "$sys"/holders/* "$sys"/*/holders/*; do [ ! -e "$holder" ] || { printf 'still in use by %s\n' "${holder##*/}"; return 76; }; done
 	link_now "$1" "$2"
 	case $seen in ""|"exists -"*|cs:Unconfigured*|*ds:Diskless*|*" disk:Diskless"*) ;; *) printf 'not what was looked at: %s\n' "$seen"; return 76 ;; esac
-	[ ! -r "/var/lib/drbd/drbd-minor-$2.lkbd" ] || $adm apply-al "$1" || return # moves metadata that is no longer at the disk's end
-	still "$@" && $adm invalidate "$1" || return
+	[ ! -r "/var/lib/drbd/drbd-minor-$2.lkbd" ] || once_disk_is_free "$adm" apply-al "$1" || return # moves metadata that is no longer at the disk's end
+	still "$@" && once_disk_is_free "$adm" invalidate "$1" || return
 	forget_use "$1"
 }
 
@@ -428,9 +434,9 @@ outdate_volume() { # NAME MINOR DISK IDENTIFIERS: in the kernel if that has the 
 	esac
 	metadata_of "$2" "$3"
 	case $generation$old in
-	9*) drbdmeta - v09 "$where" "$index" outdate ;;
-	*yes) drbdmeta "$2" v08 "$where" "$index" outdate ;;
-	*) drbdmeta - v08 "$where" "$index" outdate ;;
+	9*) once_disk_is_free drbdmeta - v09 "$where" "$index" outdate ;;
+	*yes) once_disk_is_free drbdmeta "$2" v08 "$where" "$index" outdate ;;
+	*) once_disk_is_free drbdmeta - v08 "$where" "$index" outdate ;;
 	esac
 }
 

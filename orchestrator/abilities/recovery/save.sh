@@ -128,8 +128,8 @@ own() { # NAME MINOR DISK IDENTIFIERS HOLDER EPOCH: what a side that is Down cha
 }
 
 apply_log() { # NAME MINOR: what the activity log names counts as changed
-	if [ $old = no ]; then $adm apply-al "$device"; return; fi
-	$adm attach "$1" || return # 8.3 has no apply-al: its kernel does that when it attaches, and writes the bitmap (drbd_nl.c, 8.3.16)
+	if [ $old = no ]; then once_disk_is_free "$adm" apply-al "$device"; return; fi
+	once_disk_is_free "$adm" attach "$1" || return # 8.3 has no apply-al: its kernel does that when it attaches, and writes the bitmap (drbd_nl.c, 8.3.16)
 	take_down "$1" "$2"
 }
 

@@ -16,8 +16,8 @@ convert_metadata() {
 	[ "$gi" = "$4" ] || { printf 'the identifiers of 8.4 are %s, were %s\n' "$gi" "$4"; return 76; }
 	kept_as "$1"
 	saved=$STATE/metadata/$kept.$current-$bitmap.v08
-	drbdmeta "$2" v08 "$where" "$index" apply-al && mkdir -p $STATE/metadata || return
-	drbdmeta "$2" v08 "$where" "$index" dump-md >"$saved.new" && sync "$saved.new" && mv "$saved.new" "$saved" || return
+	once_disk_is_free drbdmeta "$2" v08 "$where" "$index" apply-al && mkdir -p $STATE/metadata || return
+	once_disk_is_free dump_old_metadata "$2" "$saved.new" && sync "$saved.new" && mv "$saved.new" "$saved" || return
 	sync $STATE/metadata $STATE || return
 	# The conversion drops the bitmap's identifier. In the history it still shows which copy is newer, and all of that one is copied
 	[ "$bitmap" = 0000000000000000 ] || older=$newer newer=$bitmap
@@ -26,6 +26,8 @@ convert_metadata() {
 	drbdmeta --force "$2" v08 "$where" "$index" set-gi "$current:0:$newer:$older:$flags" || return
 	drbdmeta --force "$2" v09 "$where" "$index" create-md 1
 }
+
+dump_old_metadata() { drbdmeta "$1" v08 "$where" "$index" dump-md >"$2"; } # MINOR FILE
 
 read_old_gi() { gi=$(drbdmeta - v08 "$where" "$index" get-gi 2>/dev/null) && flags=${gi#*:*:*:*:}; } # into $gi and $flags
 
