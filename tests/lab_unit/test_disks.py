@@ -44,7 +44,13 @@ def test_zeros_take_no_room_but_replace_data_and_lengthen_a_file(tmp_path):
 
 @pytest.mark.parametrize(
     "options",
-    [{"sectors": (4096,)}, {"sectors": (512, 520)}, {"sectors": (512, 512), "flavour": "sysv"}, {"client": True}],
+    [
+        {"sectors": (4096,)},
+        {"sectors": (512, 520)},
+        {"sectors": (512, 512), "flavour": "sysv"},
+        {"client": True},
+        {"disk_kind": "tape"},
+    ],
 )
 def test_impossible_hardware_is_refused(options):
     with pytest.raises(LabError):
