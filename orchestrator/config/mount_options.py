@@ -11,6 +11,9 @@ NO_CTDB_LOCK = {
     **dict.fromkeys(("ro", "spectator", "norecovery"), _READ_ONLY),
 }
 """Options of gfs2(5), each with what it breaks."""
+COMMIT_EACH_SECOND = "commit=1"
+FLUSH_EACH_NAME = ("dirsync", "sync")
+"""The options that make a new name wait for the disks."""
 
 
 def harmful_gfs2_option(config: Config, name: str, options: str) -> tuple[str, str] | None:
@@ -26,10 +29,18 @@ def options_for_shares(config: Config, name: str) -> tuple[str, ...]:
     shares = [one for one in config.share.values() if one.is_managed and name in (one.service, one.filesystem)]
     if not shares or config.samba.clustering == "none":
         return ()
-    safe = any(one.sync for one in shares)
-    if name in config.service:
-        return ("dirsync",) if safe else ()
-    return ("acl", "sync") if safe else ("acl",)
+    rights = () if name in config.service else ("acl",)
+    if not any(one.sync for one in shares):
+        return rights
+    if not config.samba.sync_names:
+        return *rights, COMMIT_EACH_SECOND
+    return *rights, "dirsync" if name in config.service else "sync"
+
+
+def is_sync_unwanted(config: Config, name: str) -> bool:
+    """Whether a running mount is to lose `sync` or `dirsync`, because the owner has chosen `sync_names = false`."""
+    is_written = any(one in FLUSH_EACH_NAME for one in mount_options(config, name).split(","))
+    return COMMIT_EACH_SECOND in options_for_shares(config, name) and not is_written
 
 
 def mount_options(config: Config, name: str) -> str:

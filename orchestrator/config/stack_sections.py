@@ -60,8 +60,8 @@ class FilesystemSection:
     """[Further disks](adding-a-disk.md) of its volume group. Values: resources or volumes, such as `"r1"` or
     `"r0/1"`."""
     cached_files: int = field(default=5000, kw_only=True)
-    """With more of its files in memory, a node empties its caches. That [keeps take-overs
-    short](hazards.md#many-cached-files-on-gfs2). Values: 1000 to 1000000000, or 0 for no limit."""
+    """If both nodes have more than about so many of the same files in memory, one empties its caches. That [keeps
+    take-overs short](hazards.md#many-cached-files-on-gfs2). Values: 1000 to 1000000000, or 0 for no limit."""
 
 
 @frozen
@@ -106,6 +106,9 @@ class SambaSection:
     """`false`: clients open no further connections to a node's own addresses, which do not move. Values: boolean."""
     announce: bool | None = field(default=None, kw_only=True)
     """`true`: Explorer and Finder [find the pair by its name](samba.md#finding-the-pair-by-its-name). Values: boolean."""
+    sync_names: bool = field(default=True, kw_only=True)
+    """`false`: confirmed contents stay safe, but a new, renamed or deleted name reaches the disks
+    [a second or two later](samba.md#speed-instead-of-safety). That is several times faster on a GFS2. Values: boolean."""
 
 
 @frozen

@@ -53,6 +53,7 @@ class ExpectedService:
     node: str = ""
     address_first: bool = False
     options_for_shares: tuple[str, ...] = ()
+    is_sync_unwanted: bool = False
     has_shares: bool = False
 
     @property

@@ -109,8 +109,14 @@ def test_a_mount_takes_any_letter_and_names_what_it_does_not_take(tmp_path):
         (PAIR + '[share.b]\nsync = false\noptions = {"sync always" = "yes"}', "files", "defaults"),
         (FENCED, "opt", "noatime"),
         (f'{FENCED}\n[share.a]\nwrite = ["*"]', "opt", "noatime,acl,sync"),
+        (f"{PAIR}[samba]\nsync_names = false\n[share.a]", "files", "commit=1"),
+        (
+            f'{FENCED}\n[samba]\nsync_names = false\n[share.a]\nwrite = ["*"]',
+            "opt",
+            "noatime,acl,commit=1",
+        ),
     ],
-    ids=range(5),
+    ids=range(7),
 )
 def test_only_a_safe_share_slows_its_mount(tmp_path, text, name, options):
     assert mount_options(loaded(tmp_path, text), name) == options

@@ -32,7 +32,12 @@ SHARES = {
     "fast": ShareSection(write=["anna"], sync=False),
     "syncalways": ShareSection(write=["anna"], sync=False, options={"sync always": "yes"}),
     "strict": ShareSection(write=["anna"]),
+    "contents": ShareSection(write=["anna"]),
+    "timer": ShareSection(write=["anna"]),
 }
+NAMES_LATER = ("contents", "timer")
+"""Both have `sync_names = false`. Only the second one keeps its timer, and gets the time that the manual names."""
+TIMER_SECONDS = 2
 STRICT_OPTIONS = {"ext4": "sync", "xfs": "wsync", "gfs2": "defaults"}
 """What an owner adds to the mount, so that an ACL is safe at once."""
 SET_ACL = "smbcacls //127.0.0.1/$share $folder/old -U anna%word --set ACL:anna:ALLOWED/0/FULL"
@@ -44,7 +49,7 @@ CHANGES = {  # what the client does, and what is true afterwards. `sleep` keeps 
     "delete": ("rm old", "test ! -e old"),
     "acl": (SET_ACL, "test -z $(find old -perm -o=r)"),
 }
-CASES = list(product(SHARES, KINDS, CHANGES))
+CASES = [case for case in product(SHARES, KINDS, CHANGES) if not (case[0] in NAMES_LATER and case[1] == "xfs")]
 MOUNT_IMAGES = f"modprobe -a loop xfs gfs2 cifs; mount {DISK} /media"
 NO_TIMERS = "sysctl -q vm.dirty_writeback_centisecs=0 fs.xfs.xfssyncd_centisecs=300000"
 LOADS = {
@@ -71,12 +76,14 @@ def place(share, kind, change):
 
 def mount(share, kind, change):
     if kind == "gfs2":
-        options = mount_options(evolve(stack_config(), share={share: evolve(SHARES[share], filesystem="opt")}), "opt")
+        config, name = evolve(stack_config(), share={share: evolve(SHARES[share], filesystem="opt")}), "opt"
     else:
-        options = mount_options(file_server_config(one=SHARES[share]), "files")
+        config, name = file_server_config(one=SHARES[share]), "files"
+    options = mount_options(evolve(config, samba=evolve(config.samba, sync_names=share not in NAMES_LATER)), name)
+    options += f",{KINDS[kind][2]}" * (share != "timer")
     options += f",{STRICT_OPTIONS[kind]}" * (share == "strict")
     at = place(share, kind, change)
-    return f"mount --mkdir -t {kind} -o loop,{options},{KINDS[kind][2]} /media/{at} /srv/files/{at}"
+    return f"mount --mkdir -t {kind} -o loop,{options} /media/{at} /srv/files/{at}"
 
 
 def make_file_systems():
@@ -89,7 +96,7 @@ def make_file_systems():
 
 def count_flushes():
     yield "head -c 16M /dev/urandom >/run/large; flushes() { awk '{print $16}' /sys/block/${loop#/dev/}/stat; }"
-    for share, kind in product(SHARES, KINDS):
+    for share, kind in dict.fromkeys(case[:2] for case in CASES):
         yield f"loop=$(findmnt -no SOURCE /srv/files/{place(share, kind, 'copy')})"
         for load, commands in LOADS.items():
             yield f"before=$(flushes); smbclient //127.0.0.1/{share} -t 200 -U anna%word -D {kind}-copy/folder -c '{commands}'"
@@ -119,7 +126,7 @@ def test_a_power_cut_loses_nothing_that_a_safe_share_has_confirmed(tmp_path):
         samba.add_user("anna")
         samba.serve(**SHARES)
         run(*make_file_systems())
-        assert not run(*make_changes(), *list_lost_changes())
+        assert not run(*make_changes(), f"sleep {TIMER_SECONDS}", *list_lost_changes())
         lab.power_off(N1)
         lab.power_on(N1)
         lost = run(MOUNT_IMAGES, *(mount(*case) for case in CASES), *list_lost_changes()).split()
@@ -127,4 +134,11 @@ def test_a_power_cut_loses_nothing_that_a_safe_share_has_confirmed(tmp_path):
     print("lost:", *lost)
     assert {one for one in lost if one.startswith(("safe/", "strict/"))} == {"safe/ext4-acl", "safe/xfs-acl"}
     assert {place("fast", kind, change) for kind in KINDS for change in CHANGES} <= set(lost)
+    assert not [one for one in lost if one.startswith("timer/")]
+    assert {one.partition("-")[2] for one in lost if one.startswith("contents/")} == {
+        "create",
+        "rename",
+        "delete",
+        "acl",
+    }
     assert not {place("syncalways", kind, "write") for kind in KINDS} & set(lost)

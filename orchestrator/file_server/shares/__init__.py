@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.config.mount_options import options_for_shares
+from orchestrator.config.mount_options import is_sync_unwanted, options_for_shares
 from orchestrator.config.share import SHARES_GID, SHARES_GROUP, ShareSection
 from orchestrator.config.share_access import admins_of, has_writers
 from orchestrator.config.validate_shares import option_id
@@ -42,6 +42,8 @@ def _prefix_on_gfs2(config: Config) -> Iterator[str]:
     for name, one in config.filesystem.items():
         for option in options_for_shares(config, name):
             yield from ("with_mount_option", one.mount, option)
+        if is_sync_unwanted(config, name):
+            yield from ("with_mount_option", one.mount, "async")
 
 
 def _care_of_folder(share: ShareSection) -> str:

@@ -41,10 +41,12 @@ is_for_root_alone() { # the current folder and all in it, as far as that can be 
 	entry=$(timeout -k 1 2 find . \( -name .orchestrate -o -name .ctdb \) -prune -o ! -type l \( ! -uid 0 -o -perm /022 \) -print -quit) && [ -z "$entry" ]
 }
 
-with_mount_option() { # MOUNT OPTION FUNCTION ARGUMENT...: for a GFS2 that was mounted before it had such a share
+with_mount_option() { # MOUNT OPTION FUNCTION ARGUMENT...: for a GFS2 that was mounted with other settings
 	local what where how remount_failed=''
 	while read -r what where _ how _; do
-		[ "$where" != "$1" ] || case ,$how, in *",$2,"*) ;; *) mount -o "remount,$how,$2" "$what" "$1" </dev/null || remount_failed=yes; break ;; esac
+		[ "$where" = "$1" ] || continue
+		case ,$how, in *,sync,*) ;; *) [ "$2" != async ] || break ;; esac # the kernel does not list `async`
+		case ,$how, in *",$2,"*) ;; *) mount -o "remount,$how,$2" "$what" "$1" </dev/null || remount_failed=yes; break ;; esac
 	done </proc/mounts
 	shift 2
 	"$@" && [ -z "${remount_failed:-}" ]

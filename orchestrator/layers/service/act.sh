@@ -66,8 +66,13 @@ on_device() { # MINOR SETTINGS TOOL ARGUMENT...: LVM sees only DRBD's device, an
 }
 
 mount_service() { # MINOR MOUNT OPTIONS DEVICE. With _netdev, a shutdown unmounts it while DRBD still has its network (systemd.mount(5))
+	local options="$3"
 	forget_prepared "$2"
-	at_primary "$1" && real_place "$2" && mkdir -p "$place" && while_writing "$4" 200 mount -o "$3,_netdev" "$4" "$place"
+	at_primary "$1" && real_place "$2" && mkdir -p "$place" || return
+	case ,$options in *,commit=1) # XFS has no such timer, and would refuse the mount
+		case $(blkid -p -o value -s TYPE "$4") in ext3 | ext4 | btrfs) ;; *) options=${options%commit=1}dirsync ;; esac ;;
+	esac
+	while_writing "$4" 200 mount -o "$options,_netdev" "$4" "$place"
 }
 
 # If the arbiter has a guard, that arms the watchdog only on a Primary, and has its pid in $UNARMED_FILE until then.

@@ -107,11 +107,13 @@ def _service_layer_warnings(kind: str, text: str, one: ExpectedService) -> Itera
 def _share_warnings(kind: str, text: str, one: ExpectedService) -> Iterator[tuple[str, Advice]]:
     if kind == "mount" and one.options_for_shares and _mounted_type_and_device(text, one)[1] == one.device_to_mount:
         has = _value_after_keyword(text, "mounted").rpartition(" ")[2].split(",")
-        for option in (name for name in one.options_for_shares if name not in has):  # Linux cannot add it to a mount
-            yield (
-                f"{one.mount} is mounted without {option}, so a power cut can undo a confirmed rename or delete",
-                Advice("to mount it anew", orchestrate_command("move", one.name)),
-            )
+        move = Advice("to mount it anew", orchestrate_command("move", one.name))  # Linux cannot change `dirsync`
+        if "dirsync" not in has:
+            for option in (name for name in one.options_for_shares if name not in has):
+                risk = "a power cut can undo a confirmed rename or delete"
+                yield f"{one.mount} is mounted without {option}, so {risk}", move
+        elif one.is_sync_unwanted and _mounted_type_and_device(text, one)[0] in ("ext3", "ext4", "btrfs"):
+            yield f"{one.mount} is still mounted with dirsync, so `sync_names = false` has no effect yet", move
     is_left = kind == "units" and not one.has_shares and "our-shares" in text.splitlines()
     if is_left and any(f"{name}.service" in one.units for name in all_unit_names("samba")):
         yield (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.config.mount_options import mount_options, options_for_shares
+from orchestrator.config.mount_options import is_sync_unwanted, mount_options, options_for_shares
 from orchestrator.config.service import full_systemd_unit_name
 from orchestrator.layers.connections.steps import with_tickles
 from orchestrator.layers.expected_volume_and_service import ExpectedService
@@ -34,6 +34,7 @@ def expected_service(config: Config, name: str, node: str) -> ExpectedService:
         node=node,
         address_first=section.address_first,
         options_for_shares=options_for_shares(config, name),
+        is_sync_unwanted=is_sync_unwanted(config, name),
         has_shares=name == config.samba_service,
     )
 

@@ -31,3 +31,18 @@ def test_shares_that_outlive_their_description_are_named():
     assert advice("units", "our-shares", evolve(CONFIG, share={}))
     assert not advice("units", "", evolve(CONFIG, share={}))
     assert not advice("units", "our-shares")
+
+
+@pytest.mark.parametrize(
+    ("kind", "options", "moves"),
+    [
+        ("ext4", "rw,dirsync", 1),
+        ("ext4", "rw", 1),
+        ("ext4", "rw,commit=1", 0),
+        ("xfs", "rw,dirsync", 0),
+        ("xfs", "rw", 1),
+    ],
+)
+def test_without_sync_names_a_mount_is_to_be_moved_only_if_that_changes_it(kind, options, moves):
+    config = evolve(CONFIG, samba=evolve(CONFIG.samba, sync_names=False))
+    assert len(advice("mount", f"mounted {kind} /dev/drbd1 {options}", config)) == moves
