@@ -12,7 +12,11 @@ from states.model.size_format import format_size
 EXTENT_KIB = 4096
 LEAST_DISK_KIB = 1 << 20
 """On a smaller disk, a fifth is hardly more than what the guard keeps free."""
-LEAST_CHUNK_KIB = 64
+CHUNK_KIB = 256
+"""A flush that follows a write to a new chunk takes three flushes. A small file moves the journal on by 70 KiB, so
+smaller chunks cost that for each file. Larger ones make versions take more room."""
+SMALL_POOL_KIB, SMALL_POOLS_CHUNK_KIB = 2 << 20, 64
+"""In a small pool, a few scattered writes to larger chunks would use up what the guard keeps free."""
 METADATA_BYTES_PER_CHUNK = 256
 """A volume needs up to 32. The versions share most of theirs."""
 LEAST_METADATA_KIB, MOST_METADATA_KIB = 8 << 10, 15 << 20
@@ -35,10 +39,10 @@ def holds_versions(pool_kib: int, volume_kib: int) -> bool:
 
 
 def pool_layout(room_kib: int) -> PoolLayout:
-    """Return the layout of a pool that fits into `room_kib`. It has the smallest chunk that the metadata allows,
+    """Return the layout of a pool that fits into `room_kib`. Its chunks are larger only if the metadata needs that,
     because the first write to a chunk copies all of it. A hundredth of the room stays free, so that a pool that has run
     full can be extended."""
-    chunk = LEAST_CHUNK_KIB
+    chunk = SMALL_POOLS_CHUNK_KIB if room_kib < SMALL_POOL_KIB else CHUNK_KIB
     while (needed := room_kib // chunk * METADATA_BYTES_PER_CHUNK // 1024) > MOST_METADATA_KIB:
         chunk *= 2
     metadata = -(-max(needed, LEAST_METADATA_KIB) // EXTENT_KIB) * EXTENT_KIB
