@@ -148,7 +148,11 @@ class Forecaster:
             return Forecast(found.fault, (), None, doubt, doubted=True, pending=pending)
         found = evolve(found, no_return=doubt_about_next_boot(self.facts.node(name)))
         measured = self._measured_pause(name) if name in self.serving_nodes else None
-        return found if measured is None else evolve(found, seconds=measured)
+        return found if measured is None else evolve(found, seconds=measured + self._lock_recovery(survivor))
+
+    def _lock_recovery(self, survivor: str) -> int:
+        """The seconds that the locks of the files which are cached now add to a take-over."""
+        return max((one.lock_recovery_seconds for one in self.facts.node(survivor).layers), default=0)
 
     def _measured_pause(self, name: str) -> float | None:
         """Estimate the clients' pause from the last drill; None unless that drill passed. Only a drill shows how long
@@ -328,7 +332,8 @@ class Forecaster:
         answer = self.goal.arbiter.seconds_to_answer if self._is_frozen_at_parting(survivor) else 0.0
         lost = self._peer_of(survivor)
         measured = self._measured_pause(lost) if self._both_serve else None
-        return measured or max(self.notice_seconds + answer, self.shared_pauses.get(lost, 0.0))
+        usual = measured or max(self.notice_seconds + answer, self.shared_pauses.get(lost, 0.0))
+        return usual + self._lock_recovery(survivor)
 
     def _after_handlers(self, facts: ClusterFacts) -> ClusterFacts:
         """Return the facts after DRBD's fence handlers have run. A frozen Primary asks the arbiter, and waits for a

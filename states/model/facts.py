@@ -75,6 +75,7 @@ class LayerFact:
         ""  # of the layer `exports`: the address of the NFS clients, if the node has it, but no NFS server
     )
     would_hide: MountPointFiles | None = None  # of the layer `mount`, while it is Down
+    lock_recovery_seconds: int = field(default=0, eq=False)  # of a GFS2's `mount`: if the other node were lost now
     unrecorded: bool = field(default=False, eq=False)  # of `address`: its connections could be recorded, and are not
     serves_since: float = field(
         default=0.0, eq=False

@@ -12,8 +12,11 @@ from fixtures.sim.transport import SimTransport
 from orchestrator.abilities.gfs2_cache.install import PROGRAM_PATH, install_cache_limit
 from orchestrator.abilities.gfs2_cache.probe import PROBES
 from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import call_node
 from orchestrator.probes.probe import Question
+from orchestrator.remote_command import CommandEffect
 
 
 def remote_with(scene, cached_files):
@@ -49,11 +52,10 @@ def test_check_misses_the_limit_until_it_is_installed(release, is_slow):
 def test_the_unit_follows_cluster_toml():
     async def act(scene):
         files = scene.world.machines[1].files
-        for limit in (5000, 5000, 20000):
+        for limit in (5000, 5000, 20000, 0):
             await install(remote_with(scene, limit))
-            assert f"{PROGRAM_PATH} {limit}\n" in files.read(PATH)
-        await install(remote_with(scene, 0))
-        assert not any(map(files.exists, (PATH, PROGRAM_PATH)))
+            assert f"{PROGRAM_PATH}\n" in files.read(PATH)
+            assert f" most_files={limit} " in files.read(PROGRAM_PATH)
 
     assert not play(0, act).unknown()
 
@@ -77,5 +79,22 @@ def test_up_warns_of_a_kernel_that_leaks(tmp_path):
         (warning,) = [one for one in json.loads(done.out)["warnings"] if "kernel-leaks" in one]
         assert done.code == 0
         assert f"{machine.name} runs Linux 7.2.7" in warning
+
+    assert not play(0, act).unknown()
+
+
+def test_the_forecast_includes_the_survivors_recovery_of_locks():
+    async def act(scene):
+        await scene.brought_up()
+        remote, (survivor, lost) = remote_with(scene, 5000), scene.world.machines[:2]
+
+        async def pauses():
+            forecaster = build_forecaster(remote.config, await look_at_all_nodes(remote))
+            return [forecaster.node_dies(one.name).seconds for one in (survivor, lost)]
+
+        before = await pauses()
+        script = "mkdir -p /run/orchestrate-gfs2-cache; echo 40 >/run/orchestrate-gfs2-cache/recovery-seconds"
+        await call_node(remote.transport, survivor.name, script, effect=CommandEffect.IDEMPOTENT)
+        assert await pauses() == [before[0], before[1] + 40]
 
     assert not play(0, act).unknown()

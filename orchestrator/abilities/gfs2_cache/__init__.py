@@ -1,1 +1,1 @@
-"""Limits how many files of GFS2 a node keeps in its cache, because their locks make a take-over slow."""
+"""Limits the locks that both nodes keep for the same files of GFS2, because they make a take-over slow."""

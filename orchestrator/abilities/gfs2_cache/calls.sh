@@ -1,4 +1,4 @@
-# Installs, removes and looks at the unit that runs on_node.sh. The lines above set $unit, $unit_path and $PROGRAM_PATH.
+# Installs and looks at the unit that runs on_node.sh. The lines above set $unit, $unit_path and $PROGRAM_PATH.
 install_cache_limit() { # UNIT-TEXT PROGRAM-TEXT: the unit's text has the checksum of the program, and is written last
 	[ -d /run/systemd/system ] || return 0
 	if printf '%s' "$1" | cmp -s - "$unit_path" && [ -s "$PROGRAM_PATH" ] && [ -e "${unit_path%/*}/multi-user.target.wants/$unit" ]; then
@@ -9,11 +9,6 @@ install_cache_limit() { # UNIT-TEXT PROGRAM-TEXT: the unit's text has the checks
 	mkdir -p "${PROGRAM_PATH%/*}" && printf '%s' "$2" >"$PROGRAM_PATH" && printf '%s' "$1" >"$unit_path.new" || return
 	sync -f "$PROGRAM_PATH" && mv "$unit_path.new" "$unit_path" || return
 	systemctl -q enable "$unit" && sync -f "$unit_path" && systemctl restart "$unit"
-}
-
-remove_cache_limit() {
-	[ -e "$unit_path" ] || return 0
-	systemctl -q disable --now "$unit" && rm -f "$PROGRAM_PATH" "$unit_path"
 }
 
 look_cache_limit() { # prints the kernel's release, and a second line unless the unit runs

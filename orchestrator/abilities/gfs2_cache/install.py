@@ -1,8 +1,9 @@
-"""Gives the nodes the unit that limits their cached files. It is no layer, so no step of a take-over waits for it."""
+"""Gives the nodes the unit that limits their shared locks. It is no layer, so no step of a take-over waits for it."""
 
 from __future__ import annotations
 
 import hashlib
+import shlex
 
 from orchestrator.config import Config
 from orchestrator.node_call import ask_each, call_node, output_of
@@ -29,7 +30,7 @@ ConditionKernelVersion=>={FIRST_SLOW_LINUX[0]}.{FIRST_SLOW_LINUX[1]}
 ConditionVirtualization=!container
 
 [Service]
-ExecStart=/bin/bash {PROGRAM_PATH} {{files}}
+ExecStart=/bin/bash {PROGRAM_PATH}
 RuntimeDirectory=orchestrate-gfs2-cache
 Restart=always
 RestartSec=60
@@ -40,22 +41,30 @@ WantedBy=multi-user.target
 
 
 def most_cached_files(config: Config) -> int:
-    """Return how many files of GFS2 a node may cache, or 0 for no limit. The kernel counts the files of all file
+    """Return how many files of GFS2 both nodes may cache, or 0 for no limit. The kernel counts the files of all file
     systems together."""
     limits = [one.cached_files for one in config.filesystem.values()]
     return sum(limits) if all(limits) else 0
 
 
+def program_text(config: Config, node: str) -> str:
+    """Return the unit's program for one node, with its settings."""
+    other = next((name for name in config.storage_nodes if name != node), "")
+    mounts = shlex.join(one.mount for one in config.filesystem.values())
+    settings = f"node={shlex.quote(node)} other_node={shlex.quote(other)} most_files={most_cached_files(config)}"
+    return f"{settings} mounts=({mounts})\n{read_scripts('abilities/gfs2_cache/on_node.sh')}\nwatch_locks\n"
+
+
 async def install_cache_limit(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Install or remove the unit on each reachable storage node, and return a problem for each node on which that
+    """Install the unit on each reachable storage node, and return a problem for each node on which that
     fails. A node that is already as cluster.toml says is not changed."""
     if not config.filesystem:
         return []
-    program, files = read_scripts("abilities/gfs2_cache/on_node.sh"), most_cached_files(config)
-    unit = UNIT_TEXT.format(checksum=hashlib.sha256(program.encode()).hexdigest()[:16], files=files)
-    call = ("install_cache_limit", unit, program) if files else ("remove_cache_limit",)
 
     async def install(node: str) -> Problem | None:
+        program = program_text(config, node)
+        unit = UNIT_TEXT.format(checksum=hashlib.sha256(program.encode()).hexdigest()[:16])
+        call = ("install_cache_limit", unit, program)
         outcome = await call_node(transport, node, SCRIPT, call, effect=CommandEffect.IDEMPOTENT, limit=LIMIT_SECONDS)
         if output_of(outcome) is not None:
             return None

@@ -1,45 +1,135 @@
 #!/bin/bash
-# Runs on both nodes at all times: `bash on_node.sh MOST-FILES`. At rest, it starts no process.
-# Each cached file of GFS2 has two locks. Since Linux 6.10, DLM searches all locks once for each lock of a node that has left
-# (find_grant_rsb in fs/dlm/lock.c), and clients wait meanwhile. The kernel can only drop the caches of all file systems at once.
-POLL_SECONDS=3 LONGEST_PAUSE_SECONDS=60
-mkfifo -m 600 "$RUNTIME_DIRECTORY/silent" && exec 9<>"$RUNTIME_DIRECTORY/silent" || exit
+# Runs on both nodes at all times. The lines above set $node, $other_node, $mounts and $most_files (0: only forecast).
+# At rest, it starts no process.
+# Each cached file of GFS2 has two locks, and the node that used the file first is their master. Since Linux 6.10, a master searches
+# all its locks once for each lock that a lost node had there (find_grant_rsb in fs/dlm/lock.c), and clients wait meanwhile.
+# So the master counts those foreign locks, and asks the other node to give them up. Linux can only drop all caches at once.
+POLL_SECONDS=3 LONGEST_PAUSE_SECONDS=60 ANSWER_SECONDS=20
+SLABS=/sys/kernel/slab GFS2=/sys/fs/gfs2 MOUNTS=/proc/mounts
+STEPS_PER_SECOND=20000000 # of that search
+LEAST_FOREIGN=100         # the locks of the file system itself
+REQUEST=.orchestrate-drop-cache-for-
+permanent=0 forecast='' rest_seconds=$POLL_SECONDS rests_until=0
+
 pause() { read -r -t "$1" -u 9; } # SECONDS
 
-# Previous versions and a backup's snapshot have inodes without locks. The locks include some that only the other node holds.
-has_more_than() { # FILES
-	local inodes locks
-	[ -r /sys/kernel/slab/gfs2_inode/objects ] || return
-	read -r inodes _ </sys/kernel/slab/gfs2_inode/objects && [ "$inodes" -gt "$1" ] &&
-		read -r locks _ </sys/kernel/slab/dlm_rsb/objects && [ "$locks" -gt $((2 * $1)) ]
+count() { local number=0; [ ! -r "$SLABS/$2/objects" ] || read -r number _ <"$SLABS/$2/objects"; printf -v "$1" %s "$number"; } # VARIABLE SLAB
+
+# Into $locks, $own (those of this node's files), $foreign, and $steps of the search if the other node were lost now.
+# Both differences can only be too low: versions have inodes without locks, and DLM's directory has resources without locks.
+measure() {
+	local resources inodes inode_locks searched
+	count locks dlm_lkb; count resources dlm_rsb; count inodes gfs2_inode; count inode_locks 'gfs2_glock(aspace)'
+	own=$((inodes + inode_locks))
+	foreign=$((locks - (own < resources ? own : resources)))
+	[ "$foreign" -ge $permanent ] || permanent=$((foreign > 0 ? foreign : 0))
+	foreign=$((foreign - permanent > LEAST_FOREIGN ? foreign - permanent : LEAST_FOREIGN))
+	searched=$((locks < resources ? locks : resources))
+	steps=$((foreign * (searched > foreign ? searched - foreign / 2 : foreign / 2)))
+	[ "$forecast" = $((steps / STEPS_PER_SECOND)) ] || { forecast=$((steps / STEPS_PER_SECOND)); echo $forecast >"$RUNTIME_DIRECTORY/recovery-seconds"; }
+}
+
+measure_exactly() { # each processor keeps free objects, which count as used
+	local slab
+	pause 0.5 # the kernel frees them a moment after a drop
+	for slab in dlm_lkb dlm_rsb gfs2_inode 'gfs2_glock(aspace)'; do echo 1 >"$SLABS/$slab/shrink"; done
+	measure
+}
+
+is_slow() { [ "$steps" -gt $((2 * most_files * most_files)) ]; } # as if both nodes had only the same $most_files files
+is_uncountable() { [ "$locks" -gt $((2 * most_files)) ] && [ $((own - locks)) -gt "$most_files" ]; } # the files of versions hide foreign locks
+
+find_mounted() { # into $mounted
+	local where type mount
+	mounted=()
+	while read -r _ where type _; do
+		for mount in "${mounts[@]}"; do [ "$type $where" != "gfs2 $mount" ] || mounted+=("$mount"); done
+	done <"$MOUNTS"
+}
+
+is_frozen() {
+	local file frozen
+	for file in "$GFS2"/*/freeze; do [ -r "$file" ] && read -r frozen <"$file" && [ "$frozen" = 1 ] && return; done
 }
 
 # To drop a deleted file, the kernel has to write. It would wait for the thaw, with a lock that the thaw needs.
-is_frozen() {
-	local file frozen
-	for file in /sys/fs/gfs2/*/freeze; do [ -r "$file" ] && read -r frozen <"$file" && [ "$frozen" = 1 ] && return; done
+# So each freeze takes a lock on its own node. freeze.sh also locks the top folder, and GFS2 makes that hold on both nodes.
+unless_frozen() ( # COMMAND...
+	trap 'rm -f "$RUNTIME_DIRECTORY/busy"' EXIT
+	: >"$RUNTIME_DIRECTORY/busy" # an unmount waits for it
+	mkdir -p "$RUN" && exec 8>>"$RUN/freeze.lock" && flock --shared --nonblock 8 || exit
+	find_mounted
+	for mount in "${mounted[@]}"; do exec {folder}<"$mount" && flock --shared --nonblock "$folder" || exit; done
+	! is_frozen && "$@"
+)
+
+drop_caches() { echo "$1" >/proc/sys/vm/drop_caches; } # 2: the files of which no content is cached. 3: all files
+
+drop_own_files() {
+	unless_frozen drop_caches 2 && measure_exactly || return
+	[ "$own" -le $((most_files / 2)) ] || { unless_frozen drop_caches 3 && measure_exactly; } || return
+	[ "$own" -le $((most_files / 2)) ] || { sync; unless_frozen drop_caches 3 && measure_exactly; }
 }
 
-drop_caches() { # 2: the files of which no content is cached. 3: all files
-	while is_frozen; do pause $POLL_SECONDS; done
-	echo "$1" >/proc/sys/vm/drop_caches || exit
-	pause 0.5 # the kernel frees their memory a moment later
-	echo 1 >/sys/kernel/slab/gfs2_inode/shrink # each processor keeps free ones, which count as used
+request_path() { if [ -d "$1/.orchestrate" ]; then request=$1/.orchestrate/$REQUEST$2; else request=$1/$REQUEST$2; fi; } # MOUNT NODE, into $request
+
+answer_requests() { # deleting the file is the answer
+	local mount request
+	find_mounted
+	for mount in "${mounted[@]}"; do
+		request_path "$mount" "$other_node"
+		[ -e "$request" ] && drop_own_files && unless_frozen rm -f "$request" && echo "emptied the caches, because $other_node has asked for that"
+	done
 }
 
-seconds=$POLL_SECONDS
-while :; do
-	if has_more_than "$1"; then
-		drop_caches 2
-		! has_more_than $(($1 / 2)) || drop_caches 3
-		! has_more_than "$1" || { sync; drop_caches 3; }
-	fi
-	if has_more_than "$1"; then
-		seconds=$((seconds * 2))
-		[ "$seconds" -le $LONGEST_PAUSE_SECONDS ] || seconds=$LONGEST_PAUSE_SECONDS
-		echo "more than $1 files of GFS2 are in use. The next try is in $seconds s"
-	else
-		seconds=$POLL_SECONDS
-	fi
-	pause "$seconds"
-done
+count_resource_groups() { # into $groups. `up` makes them of 256 MiB, and of 2 GiB from 1 TiB on. Versions are read-only
+	local file sectors
+	groups=0
+	for file in "$GFS2"/*/device/size; do
+		[ -r "$file" ] && [ "$(<"${file%size}ro")" = 0 ] && read -r sectors <"$file" || continue
+		groups=$((groups + (sectors >> (sectors >> 31 ? 22 : 19))))
+	done
+}
+
+# A node with few files does not answer. What stays are the locks of resource groups, which only an unmount ends.
+ask_other_node() {
+	local request groups deadline=$((SECONDS + ANSWER_SECONDS))
+	find_mounted
+	[ ${#mounted[@]} -gt 0 ] && request_path "${mounted[0]}" "$node" || return
+	[ -e "$request" ] || unless_frozen dd if=/dev/null of="$request" conv=excl status=none || return # follows no link
+	while [ -e "$request" ] && [ $SECONDS -lt $deadline ]; do
+		pause 0.5
+		answer_requests # both may ask at once
+	done
+	[ ! -e "$request" ] || unless_frozen rm -f "$request" || return
+	count_resource_groups
+	permanent=0
+	measure_exactly
+	permanent=$((foreign < groups ? foreign : groups))
+	measure
+}
+
+shorten_recovery() { # fails if a take-over stays slow
+	measure_exactly
+	if is_slow && [ "$foreign" -gt $((most_files / 2)) ]; then ask_other_node; fi
+	if is_slow || is_uncountable; then drop_own_files && echo 'emptied the caches, to keep a take-over short'; fi
+	! is_slow
+}
+
+keep_limit() {
+	[ "$own" -le $((most_files / 10)) ] || answer_requests
+	is_slow || is_uncountable || { rest_seconds=$POLL_SECONDS; return; }
+	if [ $SECONDS -lt "$rests_until" ] || is_frozen || shorten_recovery; then return; fi
+	rest_seconds=$((rest_seconds * 2 < LONGEST_PAUSE_SECONDS ? rest_seconds * 2 : LONGEST_PAUSE_SECONDS))
+	rests_until=$((SECONDS + rest_seconds))
+	echo "$other_node still has about $foreign locks here. The next try is in $rest_seconds s"
+}
+
+watch_locks() {
+	mkfifo -m 600 "$RUNTIME_DIRECTORY/silent" && exec 9<>"$RUNTIME_DIRECTORY/silent" || exit
+	while :; do
+		measure
+		[ "$most_files" = 0 ] || keep_limit
+		pause $POLL_SECONDS
+	done
+}

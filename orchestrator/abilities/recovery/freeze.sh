@@ -27,11 +27,20 @@ thaw_after_freezers() {
 	setsid "$@" </dev/null >/dev/null 2>&1 8>&- &
 }
 
+# A node that empties its caches during the freeze of a GFS2 can block the thaw. It has a shared lock on each top folder meanwhile.
+keep_caches() { # MOUNT...: the freezers inherit the lock
+	local where type
+	while read -r _ where type _; do
+		case "$type $* " in gfs2*" $where "*) exec 6<"$where"; flock -w 120 6; return ;; esac
+	done </proc/mounts
+}
+
 freeze() { # SECONDS MOUNT...: all are frozen when this returns with 0, until `thaw` or for so many seconds
 	local limit="$1" where deadline number note; shift
 	exec 8>"$FREEZE_LOCK"
 	flock -w 120 8 || { printf 'an earlier freeze has not ended\n' >&2; return 1; }
 	thaw_after_freezers || return
+	keep_caches "$@" || { printf 'another program has kept a lock on %s for two minutes\n' "$*" >&2; return 1; }
 	for where; do sync -f "$where"; done # most of the writing, while clients still go on
 	[ -d "$notes" ] && [ ! -e "$notes/thaw" ] || { printf 'it was given up here, because it took too long\n' >&2; return 1; }
 	seconds

@@ -98,7 +98,10 @@ mount_gfs2() { while_writing "/dev/$1/$2" 50 mount -t gfs2 -o "$4" "/dev/$1/$2" 
 
 journals() { gfs2_edit -p journals "$1" 2>/dev/null | grep -c '^journal[0-9]'; } # DEVICE: read from the disk, without a lock
 
-stop_mount() { unmount "$1" "$(device_at "$1")"; } # MOUNT
+stop_mount() { # MOUNT: a node has it open while it empties its caches. If that lasts, `unmount` names the program
+	[ ! -e /run/orchestrate-gfs2-cache/busy ] || await 30 test ! -e /run/orchestrate-gfs2-cache/busy >/dev/null
+	unmount "$1" "$(device_at "$1")"
+}
 
 # VG LV SIZE BYTES MINOR: -L is the whole size, and never a smaller one. lvextend takes a shared lock as it is; the other nodes'
 # kernels keep the old size until a refresh (seen: LVM 2.03.16), so who comes second only reads the new one.

@@ -16,6 +16,7 @@ look_volume() { # NAME VG LV MOUNT MINOR DISK
 	done
 	if [ $mounted = yes ]; then # what is mounted need not be read, and must not be where its locks are stopped
 		[ ! -r $SEALED_FILE ] || while read -r where line; do [ "$where" != "$4" ] || printf 'sealed %s\n' "$line"; done <$SEALED_FILE
+		[ ! -s /run/orchestrate-gfs2-cache/recovery-seconds ] || { printf 'lock-recovery '; first /run/orchestrate-gfs2-cache/recovery-seconds; }
 		[ $stopped = yes ] || is_suspended "$5" || filled "$4"
 		return 0
 	fi

@@ -66,6 +66,12 @@ class _ObservedVolume:
         return Fullness(FULL_PERCENT if is_full else used, free_kib, blocks * block_bytes // 1024)
 
     @property
+    def lock_recovery_seconds(self) -> int:
+        """How long this node would need to recover the other node's locks; 0 if nothing measures that."""
+        found = re.search(r"^lock-recovery (\d+)", self.text, re.MULTILINE)
+        return int(found[1]) if found else 0
+
+    @property
     def is_drbd_primary(self) -> bool:
         """True if the device below could be read."""
         return "primary yes" in self.text
@@ -118,6 +124,7 @@ def volume_layer_fact(name: str, sections: OutputSections, expected: ExpectedSta
     if kind == "mount":
         fact = _mount_with_harmful_option(name, seen, one, expected) or fact
         fact = evolve(fact, needs_reboot=fact.state is HUNG and one.table in seen.withdrawn)
+        fact = evolve(fact, lock_recovery_seconds=seen.lock_recovery_seconds)
         room = seen.room if fact.state is UP else None
         notes = unprotected_mount_point_notes(seen.text, one.mount, expected.node)
         return evolve(fact, room=room, notes=notes, would_hide=parse_mount_point_files(sections, one.mount))
