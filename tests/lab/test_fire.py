@@ -36,6 +36,7 @@ record["started"] -= 86400
 record["backup"]["at"] -= 86400
 path.write_text(json.dumps(record) + "\\n")
 """
+MOUNT_OPTIONS = "findmnt -no OPTIONS /srv/files"
 LEFT = "lvs --noheadings -o lv_name | grep _backup; grep /run/orchestrate/backup/ /proc/mounts"
 
 
@@ -155,6 +156,7 @@ def interrupt_restore(pair, *, cuts_power):
             until(
                 lambda: typed.poll() is not None or "a [b]" in pair.sh(N1, "ls /srv/files/files"), "the first files", 1
             )
+            assert "sync" not in pair.sh(N1, MOUNT_OPTIONS)
             if cuts_power:
                 pair.lab.power_off(N1)
         finally:
@@ -169,6 +171,7 @@ def interrupt_restore(pair, *, cuts_power):
 def restore(pair, vault, users, files, count):
     type_step(pair, steps("fire.md")[1], patiently=False)
     assert list_files(pair, N1) == files
+    assert "sync" in pair.sh(N1, MOUNT_OPTIONS)
     assert type_well(pair, "orchestrate user list --json").json() == users
     assert can(vault, "anna", "get diary -")
     assert can(vault, "bob", "ls")

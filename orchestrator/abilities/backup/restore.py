@@ -8,6 +8,7 @@ import anyio
 
 from orchestrator.abilities.backup.nodes import BackupNodes, NodeFailedError, first_mount, has_ctdb_identity, nodes_with
 from orchestrator.config import Config
+from orchestrator.config.mount_options import FLUSH_EACH_NAME, options_for_shares
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.text.node_records import RECORD_PATHS
 from states.abilities.backup.record import Job
@@ -95,6 +96,12 @@ async def _start(config: Config, nodes: BackupNodes, facts: ClusterFacts, target
         "restore",
         backup=listed[chosen],
         mounts=config.mounts,
+        flushing_options={
+            mount: option
+            for name, mount in config.mounts.items()
+            for option in options_for_shares(config, name)
+            if option in FLUSH_EACH_NAME
+        },
         first=first_mount(config),
         ctdb_number=config.storage_nodes.index(node) if has_ctdb_identity(config) else None,
         ctdb_name_file=RECORD_PATHS["CTDB_NAME_FILE"],

@@ -88,7 +88,7 @@ def unit_settings(kind: str, version: str) -> list[str]:
     if found and int(found.group()) >= FIRST_SYSTEMD_WITH_OOM_POLICY:
         settings.append("OOMPolicy=continue")
     if kind == "backup":
-        settings += ["Nice=19", "IOSchedulingPriority=7", "CPUWeight=20", "IOWeight=20", "OOMScoreAdjust=500"]
+        settings += ["Nice=19", "IOSchedulingClass=idle", "CPUWeight=20", "IOWeight=20", "OOMScoreAdjust=500"]
     return settings
 
 

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from types import ModuleType
 
-MODULES = ("failure", "files", "record", "restic", "job", "backup_job", "restore_job", "calls")
+MODULES = ("failure", "files", "mounts", "record", "restic", "job", "backup_job", "restore_job", "calls")
 """Each one imports only those before it, with `from MODULE import NAME`."""
 PACKAGE = "orchestrator.abilities.backup.on_node"
 

@@ -6,6 +6,7 @@ import os
 import sys
 import threading
 import time
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -26,6 +27,7 @@ from orchestrator.abilities.backup.on_node.files import (
     used_bytes,
 )
 from orchestrator.abilities.backup.on_node.job import Job
+from orchestrator.abilities.backup.on_node.mounts import without_flushes
 from orchestrator.abilities.backup.on_node.restic import fetch_settings
 
 
@@ -45,9 +47,11 @@ class Restore(Job):
         mounts = self.request["mounts"]
         folders = {name: server_folder(mount) for name, mount in mounts.items()}
         first = folders[self.request["first"]]
-        _held = [os.open(mount, os.O_RDONLY) for mount in mounts.values()]  # restic must never write below a mount
         if any(read_word(folder / RESTORED_FILE) != self.request["backup"]["time"] for folder in folders.values()):
-            self._fill(list(folders.values()), first)
+            with without_flushes(self.request["flushing_options"]), ExitStack() as held:
+                for mount in mounts.values():  # restic must never write below a mount
+                    held.callback(os.close, os.open(server_folder(mount), os.O_RDONLY))
+                self._fill(list(folders.values()), first)
         for folder in sorted(folders.values(), key=first.__eq__):
             remove(folder / RESTORING_FILE)
             run_tool("sync", str(folder))
