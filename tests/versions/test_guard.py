@@ -47,6 +47,7 @@ def store(tmp_path, monkeypatch):
     found.read_volume.return_value, found.list_snapshots.return_value = volume(use(50)), ([], [])
     found.active_versions.return_value, found.mounted_versions.return_value = [], []
     found.is_released.return_value = found.is_inactive.return_value = False
+    found.writes_per_second.return_value = 0
     return found
 
 
@@ -179,3 +180,15 @@ def test_only_a_volume_that_the_boot_left_inactive_is_activated_and_only_once(st
     assert store.activate_volume.call_count == (not was_active)
     store.read_volume.return_value = volume(use(50))
     assert turn(one, monkeypatch)["activation_failure"] == ""
+
+
+@pytest.mark.parametrize(("writes", "age", "is_deleted"), [(0, 30, True), (100, 30, False), (100, 60, True)])
+def test_an_expired_version_waits_for_writing_clients_for_a_day(store, monkeypatch, writes, age, is_deleted):
+    first = NOW // DAY * DAY
+    versions = [first, first + 1, first + 2]
+    monkeypatch.setattr(guard.time, "time", lambda: first + age * HOUR)
+    store.list_snapshots.return_value, store.active_versions.return_value = (versions, []), versions
+    store.writes_per_second.return_value = writes
+    assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
+    assert [call.args for call in store.remove.call_args_list] == [(first + 1,)] * is_deleted
+    assert store.mount.call_count == 3 - is_deleted

@@ -100,6 +100,7 @@ def test_the_version_that_a_restore_takes_first_does_not_expire_the_one_to_resto
     def removed_by_guard():
         listed = [AT - 7200, AT - 3600, AT, int(time.time())]
         store = Mock(list_snapshots=lambda: (listed, []), is_released=lambda _: False, active_versions=list)
+        store.writes_per_second.return_value = 0
         guard.Guard(office.settings, "nas01", store)._tidy()
         return [call.args[0] for call in store.remove.call_args_list]
 

@@ -10,18 +10,23 @@ from __future__ import annotations
 import errno
 import os
 import stat
+import threading
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from typing import Protocol
 
 from attrs import Factory, define
 
 from orchestrator.abilities.placing.on_node import opened
+from orchestrator.abilities.versions.side_by_side import SideBySide
 from orchestrator.config.share import HIDDEN_FOLDERS
 
 PIECE_BYTES, BLOCK_BYTES = 1 << 20, 64 << 10
 MOST_LISTED = 1000
+THREADS, SMALL_FILE_BYTES = 32, 128 << 10
+"""Only small files are written side by side, so that little is under way when the pool's room ends."""
+_COUNTING = threading.Lock()
 FATAL_ERRORS = (errno.ENOSPC, errno.EIO, errno.EROFS)
 """They would hit every further file, too."""
 READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
@@ -31,7 +36,7 @@ Names = tuple[str, ...]
 
 
 class RoomWatch(Protocol):
-    """Watches the room in the pool. It is called before each write, and after room is freed."""
+    """Watches the room in the pool. It is called before each write, and after room is freed, from any thread."""
 
     def before_writing(self, count: int) -> None:
         """Raises an error if the pool has no room for so many bytes."""
@@ -52,9 +57,10 @@ class Changes:
 
     def add(self, kind: str, names: Names, why: str = "") -> None:
         """Count a change to one name, and list it if it is among the first MOST_LISTED of its kind."""
-        self.counts[kind] += 1
-        if self.counts[kind] <= MOST_LISTED:
-            self.listed.append((kind, "/".join(names), why))
+        with _COUNTING:
+            self.counts[kind] += 1
+            if self.counts[kind] <= MOST_LISTED:
+                self.listed.append((kind, "/".join(names), why))
 
 
 @contextmanager
@@ -133,6 +139,8 @@ class CopyBack:
     only_adds: bool = False
     changes: Changes = Factory(Changes)
     _first_names: dict[int, Names] = Factory(dict)  # of files with several names, by their inode in the version
+    _threads: SideBySide = Factory(lambda self: SideBySide(THREADS if self.room else 0), takes_self=True)
+    _one_at_a_time: threading.Lock = Factory(threading.Lock)
 
     def run(self, source: Names, target: Names) -> Changes:
         """Restore `source` from the version to `target`, and return the changes. Both paths are relative to the mount.
@@ -153,6 +161,8 @@ class CopyBack:
                 raise FileNotFoundError(errno.ENOENT, "there is no such folder", "/".join(target[:-1]))
             self._drop_newer(old_folder, old_name, folder, name, target)  # first, because the room may be needed
             self._restore(old_folder, old_name, folder, name, target)
+        if self.room is not None:
+            self.changes.listed.sort(key=lambda change: change[1].split("/"))
         return self.changes
 
     def _make_missing_folders(self, names: Names) -> None:
@@ -173,8 +183,9 @@ class CopyBack:
 
     @contextmanager
     def _noting_failure(self, names: Names) -> Iterator[None]:
-        self.changes.seen += 1
-        self.on_progress(self.changes)
+        with _COUNTING:
+            self.changes.seen += 1
+            self.on_progress(self.changes)
         try:
             yield
         except OSError as error:
@@ -202,13 +213,16 @@ class CopyBack:
                 return
             with os.scandir(old) as entries:
                 is_folder = {entry.name: entry.is_dir(follow_symlinks=False) for entry in entries}
-            for inner in self._names_in(folder):
+
+            def drop(inner: str) -> None:
                 if is_folder.get(inner):
                     self._drop_newer(old, inner, folder, inner, (*names, inner))
                 elif inner not in is_folder and self.deletes and not self.only_adds:
                     self._delete(folder, inner, (*names, inner))
                 elif inner not in is_folder:
                     self.changes.add(KEPT, (*names, inner))
+
+            self._threads.for_each((one for one in self._names_in(folder) if is_folder.get(one, True)), drop)
 
     def _delete(self, above: int, name: str, names: Names) -> None:
         with self._noting_failure(names), folder_at(above, [name]) as folder:
@@ -239,10 +253,12 @@ class CopyBack:
             if stat.S_ISDIR(old.st_mode):
                 self._restore_folder(old_above, old_name, above, name, names, is_new=now is None)
             elif stat.S_ISREG(old.st_mode):
-                if not self._restore_further_name(old, now, above, names):
-                    self._restore_file(old_above, old_name, above, now, names)
-                    if old.st_nlink > 1:
-                        self._first_names[old.st_ino] = names
+                has_links = max(old.st_nlink, now.st_nlink if now else 1) > 1
+                with self._one_at_a_time if has_links or old.st_size > SMALL_FILE_BYTES else nullcontext():
+                    if not self._restore_further_name(old, now, above, names):
+                        self._restore_file(old_above, old_name, above, now, names)
+                        if old.st_nlink > 1:
+                            self._first_names[old.st_ino] = names
             elif stat.S_ISLNK(old.st_mode):
                 self._restore_link(old, os.readlink(old_name, dir_fd=old_above), above, now, names)
             elif now is None:
@@ -264,8 +280,9 @@ class CopyBack:
                 if folder is not None and self.room is not None:
                     _copy_rights(old, folder)
                 self.changes.add(NEW if is_new else CHANGED, names)
-            for inner in self._names_in(old):
-                self._restore(old, inner, folder, inner, (*names, inner))
+            self._threads.for_each(
+                self._names_in(old), lambda inner: self._restore(old, inner, folder, inner, (*names, inner))
+            )
             if folder is not None and self.room is not None and is_new:
                 found = os.fstat(old)
                 os.utime(folder, ns=(found.st_atime_ns, found.st_mtime_ns))
@@ -336,8 +353,9 @@ class CopyBack:
             done = 0
             while done < len(data):
                 done += os.pwrite(file, data[done:], offset + done)
-            self.changes.written_bytes += done
-            self.on_progress(self.changes)
+            with _COUNTING:
+                self.changes.written_bytes += done
+                self.on_progress(self.changes)
         if (size := os.fstat(file).st_size) != was.st_size:
             os.ftruncate(file, was.st_size)
             room.after_freeing(max(size - was.st_size, 0))

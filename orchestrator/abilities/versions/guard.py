@@ -14,8 +14,8 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from attrs import Factory, asdict, define
@@ -40,13 +40,14 @@ from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER
 from orchestrator.config.versions import STOP_WRITES
 from orchestrator.supervisor.systemd_notify import notify
 from states.abilities.versions.room import DAY_SECONDS, GuardAction, Room, choose_guard_action
-from states.abilities.versions.schedule import expired_versions, is_due
+from states.abilities.versions.schedule import QUIET_WRITES_PER_SECOND, expired_versions, is_due
 
 FASTEST_BYTES_PER_SECOND = 1 << 30
 LEAST_PAUSE_SECONDS, STOPPED_PAUSE_SECONDS, MOST_PAUSE_SECONDS = 0.1, 0.4, 1.0
 SPEED_SECONDS = 2.0
 REPORT_SECONDS = 10.0
 TIDY_SECONDS = 1500.0
+DELETION_SECONDS = 1800
 FIRST_TAKE_SECONDS = 60.0
 """After its start, so that the guard of the other node runs, too."""
 ACTIVATION_SECONDS = 20.0
@@ -58,6 +59,16 @@ SECOND_NODE_SECONDS = 120.0
 def log(text: str) -> None:
     """Write a line to standard error, which goes to systemd's journal."""
     print(text, file=sys.stderr, flush=True)
+
+
+@contextmanager
+def _patient_watchdog() -> Iterator[None]:
+    """A pool that deletes a version does not answer the loop either. systemd would kill the guard, and LVM with it."""
+    notify(f"WATCHDOG_USEC={DELETION_SECONDS * 10**6}")
+    try:
+        yield
+    finally:
+        notify(f"WATCHDOG_USEC={os.environ.get('WATCHDOG_USEC', '0')}")
 
 
 @define
@@ -306,7 +317,8 @@ class Guard:
         action = self._choose(volume)
         if action.delete is None or volume is None:
             return
-        self.store.release(action.delete)
+        with _patient_watchdog():
+            self.store.release(action.delete)
         log(f"deleted the version {places.stamp_of(action.delete)}, because the pool {volume.use}")
         if action.is_loss:
             self._lost_at = int(time.time())
@@ -354,7 +366,11 @@ class Guard:
         released = [at for at in listed if store.is_released(at)]
         versions = [at for at in listed if at not in released]
         keeps_all = writers.stopped_by() or version_in_use() is not None
-        expired = expired_versions(versions, time.time(), rules.keep_hours, rules.keep_days, rules.keep_weeks)
+        periods = rules.keep_hours, rules.keep_days, rules.keep_weeks
+        expired = expired_versions(versions, time.time(), *periods)
+        overdue = expired_versions(versions, time.time() - DAY_SECONDS, *periods)
+        if expired and store.writes_per_second() > QUIET_WRITES_PER_SECOND:
+            expired = [at for at in expired if at in overdue]
         wanted = version_wanted()
         gone = released + ([] if keeps_all else [at for at in expired if at != wanted])
         kept = [at for at in listed if at not in gone]
@@ -367,7 +383,8 @@ class Guard:
             attempt(store.mount, at)
         self._report_at = 0.0
         for at in gone:
-            attempt(store.remove, at)
+            with _patient_watchdog():
+                attempt(store.remove, at)
         for name in unfinished:
             attempt(store.remove_snapshot, name)
         self._report_at = 0.0

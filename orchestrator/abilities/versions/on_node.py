@@ -11,12 +11,13 @@ import os
 import resource
 import stat
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from typing import Any
 
-from attrs import asdict, define
+from attrs import Factory, asdict, define
 
 from orchestrator.abilities.placing.on_node import opened
 from orchestrator.abilities.versions import places, writers
@@ -59,13 +60,20 @@ class PoolWatch:
     _trim_below_bytes: int | None = None
     _unasked_bytes: int = ASK_POOL_BYTES
     _freed_bytes: int = 0
+    _lock: threading.Lock = Factory(threading.Lock)
 
     def after_freeing(self, count: int) -> None:
         """See RoomWatch."""
-        self._freed_bytes += count
+        with self._lock:
+            self._freed_bytes += count
 
     def before_writing(self, count: int) -> None:
-        """See RoomWatch. Trimming takes a little room before it gives any, so it is not left to the last moment."""
+        """See RoomWatch."""
+        with self._lock:
+            self._require_room(count)
+
+    def _require_room(self, count: int) -> None:
+        """Trimming takes a little room before it gives any, so it is not left to the last moment."""
         self._unasked_bytes += count or NAME_BYTES
         if self._unasked_bytes < ASK_POOL_BYTES:
             return
@@ -79,6 +87,7 @@ class PoolWatch:
             run("fstrim", "--minimum", "1M", self.mount)
             self._freed_bytes = 0
         if (spare := self._spare_bytes()) <= 0:
+            self._unasked_bytes = ASK_POOL_BYTES  # so that the other threads end, too
             raise NodeError("its pool has no room for the rest")
         self._trim_below_bytes = spare // 2
 
@@ -154,7 +163,7 @@ class Commands:
                 said_at[0] = time.monotonic()
                 say(seen=changes.seen, written_bytes=changes.written_bytes)
 
-        sys.setrecursionlimit(8 * DEEPEST_FOLDER)
+        sys.setrecursionlimit(12 * DEEPEST_FOLDER)
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
         with ExitStack() as stack:
             note = stack.enter_context(places.RESTORING_FILE.open("a"))

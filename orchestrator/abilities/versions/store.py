@@ -145,6 +145,14 @@ class VersionStore:
         use = parse_pool_status(pool.sectors, pool.words)
         return ThinVolume(table.sectors * 512, int(mapped) * 512 if mapped.isdecimal() else 0, pool.name, use)
 
+    def writes_per_second(self) -> float:
+        """Count the writes to the volume, which takes a second."""
+        number = (MAPPER / places.mapper_name(self.volume)).stat().st_rdev
+        counters = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/stat")
+        before = int(counters.read_text().split()[4])
+        time.sleep(1)  # between the two readings
+        return int(counters.read_text().split()[4]) - before
+
     def is_inactive(self) -> bool:
         """Whether the volume has no active device. That is also so if LVM does not know the volume."""
         name = places.mapper_name(self.volume)

@@ -8,6 +8,8 @@ from states.abilities.versions.room import DAY_SECONDS
 
 HOUR_SECONDS = 3600
 FIRST_MONDAY_SECONDS = 4 * DAY_SECONDS
+QUIET_WRITES_PER_SECOND = 5
+"""A pool serves no request while it deletes a version. So an expired version waits for fewer writes, for up to a day."""
 
 
 def is_due(last: float | None, now: float, every_hours: int) -> bool:
