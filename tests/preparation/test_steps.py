@@ -66,7 +66,7 @@ def test_a_volume_that_has_its_name_is_never_made_again(volume, calls):
     """A power cut came before the group lost its tag. The volume has got files since, and is inactive today."""
     script = f"""{read_scripts("abilities/preparation/look.sh", "abilities/preparation/steps.sh")}
         pvs() {{ echo pair orchestrate-unfinished; }}; lvs() {{ [ "$1" = "{volume}" ]; }}
-        lvchange() {{ false; }}; wipefs() {{ :; }}; zero_samples() {{ :; }}
+        lvchange() {{ false; }}; wipefs() {{ :; }}; zero_samples() {{ :; }}; time_flushes() {{ :; }}
         for tool in vgcreate vgchange lvremove lvcreate lvrename; do eval "$tool() {{ echo $tool; }}"; done
         make_volume /dev/no-such-disk pair r0 8192 16384 8192 64"""
     assert subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout.split() == calls

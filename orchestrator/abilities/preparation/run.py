@@ -7,6 +7,7 @@ from itertools import count
 import anyio
 
 from orchestrator.abilities.preparation.look import read_preparation_plan
+from orchestrator.abilities.speed.parse import parse_dd
 from orchestrator.errors import OrchestrateError, RefusedError, StepFailedError
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -15,6 +16,7 @@ from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import StepExecutor
 from states.abilities.preparation.steps import ALLOW_SUDO, INSTALL_PACKAGES, MAKE_VOLUME
+from states.abilities.speed.expectation import describe_slow_disks
 from states.abilities.updates.plan import FINISH_INSTALLATION
 from states.model.goal import RunLedger, Step
 from states.model.state_enums import Direction, MetadataState
@@ -41,6 +43,7 @@ async def prepare_servers(
         return 0, plan.warnings
     executor = StepExecutor(remote, journal, config.build_goal(Direction.UP), holder, run_id)
     said: dict[str, str] = {}
+    flush_ms: dict[str, float] = {}
     errors: list[OrchestrateError] = []
     async with hold_lease(remote, holder, watch) as (tenure, facts):
 
@@ -49,6 +52,8 @@ async def prepare_servers(
             try:
                 answer = (await executor.send_steps((step,), sender, RunLedger(), epoch, watch.on_step_sent)).answer
                 said[step.key] = " ".join(one.text for one in answer.results if one.code) or answer.facts.why
+                if step.kind is MAKE_VOLUME and (timed := parse_dd(" ".join(one.text for one in answer.results))):
+                    flush_ms[step.node] = 1000 * timed.seconds / timed.blocks
             except OrchestrateError as error:  # the task group would wrap it
                 errors.append(error)
 
@@ -68,6 +73,8 @@ async def prepare_servers(
             if errors:
                 raise errors[0]
             plan = await read_preparation_plan(config, remote.transport)
+    for line in describe_slow_disks(flush_ms, both_serve=bool(config.filesystem), sync_names=config.samba.sync_names):
+        watch.show_message(line)
     return len(said), plan.warnings
 
 

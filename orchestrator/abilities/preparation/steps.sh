@@ -82,7 +82,13 @@ make_volume() { # DISK GROUP NAME KIB [POOL-KIB METADATA-KIB CHUNK-KIB]: the vol
 	# An earlier try ended just before the tag was removed. The volume may have got files since then.
 	if lvs "$2/$3" >/dev/null 2>&1; then local_lvm vgchange -q --deltag "$UNFINISHED" "$2"; return; fi
 	local_lvm lvchange -q -ay "$2/$3-new" 2>/dev/null || create_volume "$@" || return
-	wipefs -a -q "/dev/$2/$3-new" && zero_samples "/dev/$2/$3-new" && local_lvm lvrename -q "$2" "$3-new" "$3" && local_lvm vgchange -q --deltag "$UNFINISHED" "$2"
+	wipefs -a -q "/dev/$2/$3-new" && zero_samples "/dev/$2/$3-new" && time_flushes "/dev/$2/$3-new" || return
+	local_lvm lvrename -q "$2" "$3-new" "$3" && local_lvm vgchange -q --deltag "$UNFINISHED" "$2"
+}
+
+# A disk may ignore a flush that follows no write. The first run gives a thin volume its chunk, which costs further flushes.
+time_flushes() { # BLANK-VOLUME: dd prints the time
+	zero_sectors "$1" 0 256 && LC_ALL=C dd if=/dev/zero of="$1" bs=4096 count=32 oflag=dsync conv=notrunc 2>&1
 }
 
 # On a node of a GFS2, LVM would ask lvmlockd, which may not run yet. No other node sees this disk.

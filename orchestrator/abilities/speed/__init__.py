@@ -1,0 +1,1 @@
+"""Measures how fast a running pair writes, and where it waits."""

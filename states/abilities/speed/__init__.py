@@ -1,0 +1,1 @@
+"""What limits the speed of a pair, and what its clients can expect."""

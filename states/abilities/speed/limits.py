@@ -1,0 +1,94 @@
+"""Judges a measurement: are the disks, the link, the processors or the settings the limit?"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from attrs import frozen
+
+MOSTLY, FULLY = 0.6, 0.85
+"""The parts of the time from which a disk or the link, and the processors, are the limit."""
+ROUND_TRIPS_PER_WRITE = 3
+"""For the data, the journal, and the journal's commit."""
+SLOW_FLUSH_MS = 1.0
+FASTER_DISKS = "SSDs with power-loss protection, or a RAID controller with a battery, flush in less than 1 ms."
+NAMES_LATER = (
+    "`sync_names = false` in [samba] is faster, at a small risk: orchestrate explain 'speed instead of safety'"
+)
+
+
+class Limit(StrEnum):
+    """What the writes have mostly waited for."""
+
+    SETTINGS = "settings"
+    DISKS = "disks"
+    PROCESSORS = "processors"
+    LINK = "link"
+    UNKNOWN = "unknown"
+
+
+@frozen
+class DiskWork:
+    """What one real disk did during a load. A disk without a write cache gets no flushes."""
+
+    node: str
+    name: str
+    busy_seconds: float
+    flushes: int
+    flush_seconds: float
+
+    @property
+    def flush_ms(self) -> float | None:
+        """The mean time of a flush."""
+        return 1000 * self.flush_seconds / self.flushes if self.flushes else None
+
+
+@frozen
+class Load:
+    """Writes of which each one was flushed before the next. `processors`: the busy part of the time, by node.
+    `link_seconds`: spent on the way to the other node; None if that is not known."""
+
+    writes: int
+    written_bytes: int
+    seconds: float
+    disks: tuple[DiskWork, ...]
+    processors: dict[str, float]
+    link_seconds: float | None
+
+
+@frozen
+class Verdict:
+    """The limit of one load, the fact that shows it, and what would help."""
+
+    limit: Limit
+    seen: str
+    remedy: str = ""
+
+
+def judge(load: Load, *, is_mounted_sync: bool, shares_need_sync: bool) -> Verdict:
+    """Name the limit of a load. The mount option `sync` is blamed only if the writes do wait for the disks or the
+    link, because it multiplies those waits."""
+    found = _busiest_part(load)
+    if not is_mounted_sync or found.limit not in (Limit.DISKS, Limit.LINK):
+        return found
+    remedy = NAMES_LATER if shares_need_sync else "Without `sync` in the mount's options, it is faster and less safe."
+    return Verdict(Limit.SETTINGS, f"the mount option `sync` flushes each step of a write, and {found.seen}", remedy)
+
+
+def _busiest_part(load: Load) -> Verdict:
+    disk = max(load.disks, key=lambda one: one.busy_seconds, default=None)
+    if disk is not None and (part := disk.busy_seconds / load.seconds) >= MOSTLY:
+        remedy = FASTER_DISKS if (disk.flush_ms or 0.0) >= SLOW_FLUSH_MS else ""
+        return Verdict(Limit.DISKS, f"{disk.name} on {disk.node} was busy {_of_the_time(part)}", remedy)
+    for node, part in load.processors.items():
+        if part >= FULLY:
+            remedy = f"To see what uses them, type `top` on {node}."
+            return Verdict(Limit.PROCESSORS, f"those of {node} were busy {_of_the_time(part)}", remedy)
+    if load.link_seconds is not None and (part := load.link_seconds / load.seconds) >= MOSTLY:
+        remedy = "A faster cable of its own between the nodes would help."
+        return Verdict(Limit.LINK, f"data was on its way to the other node {_of_the_time(part)}", remedy)
+    return Verdict(Limit.UNKNOWN, "no part that could be measured was busy for most of the time")
+
+
+def _of_the_time(part: float) -> str:
+    return f"for {100 * min(part, 1.0):.0f} % of the time"
