@@ -1,11 +1,14 @@
 """The README's way on two blank servers: `init`, `up`, `user add`, a client that writes, a version, and a power cut."""
 
+import json
+
 import pytest
 
 from tests.lab.cluster import N1, N2
 from tests.lab.office import Writer
 from tests.lab.tutorial_support import blank_office, steps, type_step, until_status_says
 from tests.lab.versions_support import assert_user_gets_both_back, overwrite_and_delete_after_a_version
+from tests.lab.working_day_support import assert_few_flushes, type_and_succeed
 
 pytestmark = pytest.mark.timeout(2400)
 
@@ -15,9 +18,13 @@ def test_init_up_and_user_add_make_a_share_that_outlasts_a_power_cut(tmp_path, m
         monkeypatch.setenv("HOME", str(tmp_path))
         monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
         type_step(pair, "".join(steps()[:4]), patiently=False)
+        until_status_says(pair, f"{N2} serves after")
+        (mount,) = json.loads(type_and_succeed(pair, "orchestrate speed --json"))["mounts"]
+        flush_seconds = [disk["flush_seconds"] / disk["flushes"] for disk in mount["small"]["disks"]]
+        assert [seconds > 0.0015 for seconds in flush_seconds] == [True, True], "the office's disks take 2 ms at least"
+        assert_few_flushes(pair, per_small_file=22, per_mib=100)
         writer = Writer(pair, "/mnt")
         writer.start()
-        until_status_says(pair, f"{N2} serves after")
         version = overwrite_and_delete_after_a_version(pair)
         assert_user_gets_both_back(pair, N2, version)
         pair.lab.power_off(N1)

@@ -6,7 +6,9 @@ import pytest
 
 from fixtures.lab import LabSpec
 from orchestrator.abilities.gfs2_cache.install import UNIT
+from orchestrator.abilities.recovery.freeze import SCRIPT as FREEZE_SCRIPT
 from tests.lab.cluster import N1, N2, Cluster, booted
+from tests.lab.working_day_support import Server, cost_of
 
 pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 
@@ -19,11 +21,20 @@ for number in range({FILES}):
     (folder / str(number)).write_text("x")
 """
 READ_FILES = "find /srv/share0 -type f -name '[0-9]*' -exec cat {} + | wc -c"
+FREEZE = f"mkdir -p /run/notes; notes=/run/notes\n{FREEZE_SCRIPT}\n"
 NO_LIMIT = "cached_files = 0\n"
 
 
-def cached_files(pair):
-    return max(int(said.split()[0]) for said in pair.both("cat /sys/kernel/slab/gfs2_inode/objects").values())
+def reads_of_the_disk(pair, work):
+    return cost_of(pair, Server((), nodes=(N1,)), work).reads
+
+
+def count(pair, node, slab):
+    return int(pair.sh(node, f"cat /sys/kernel/slab/{slab}/objects").split()[0])
+
+
+def forecast_seconds(pair):
+    return {one["fault"]: one["seconds"] for one in pair.run("status", "--json").json()["what_if_each"]}[f"{N2} dies"]
 
 
 def read_on_both(pair):
@@ -32,13 +43,13 @@ def read_on_both(pair):
 
 
 def locks_after_power_cut(pair):
-    """Those that DLM has to search."""
+    """Those of the lost node, for each of which DLM searches all others."""
     pair.sh(N1, "dmesg -C")
     pair.lab.power_off(N2)
     pair.until(lambda: "Done" in pair.sh(N1, "sleep 2; dmesg | grep gfs2:"), "GFS2 has recovered", 600)
     log = pair.sh(N1, "dmesg | grep 'dlm: share0:'")
     print(*re.findall(r"dlm_recover_purge.*|dlm_recover_rsbs.*|done: \d+ ms", log), sep=", ")
-    return int(re.search(r"dlm_recover_rsbs (\d+)", log)[1])
+    return int(re.search(r"dlm_recover_purge (\d+)", log)[1])
 
 
 def test_the_limit_leaves_few_locks_to_recover(tmp_path):
@@ -49,17 +60,28 @@ def test_the_limit_leaves_few_locks_to_recover(tmp_path):
         pair = Cluster(lab, tmp_path)
         pair.up(timeout=900)
         lab.run(N1, "python3", stdin=MAKE_FILES, timeout=600, check=True)
-        lab.run(N2, "fsfreeze -f /srv/share0", check=True)
-        lab.run(N1, READ_FILES, timeout=600, check=True)
-        assert cached_files(pair) > 2 * DEFAULT_LIMIT, "nothing is dropped during a freeze"
-        lab.run(N2, "fsfreeze -u /srv/share0", check=True)
+        usual = forecast_seconds(pair)
+        lab.run(N1, "sync; echo 3 >/proc/sys/vm/drop_caches", check=True)
+        first, second = (reads_of_the_disk(pair, lambda: pair.sh(N1, READ_FILES)) for _ in range(2))
+        print(f"reads: {first}, then {second}")
+        assert second <= first / 10
+
+        lab.run(N1, "sh", stdin=f"{FREEZE}freeze 600 /srv/share0", check=True)
+        assert lab.run(N2, "flock --shared --nonblock /srv/share0 true").returncode == 1
+        lab.run(N2, READ_FILES, timeout=600, check=True)
+        assert count(pair, N2, "gfs2_inode") >= FILES, "nothing is dropped during a freeze"
+        assert pair.sh(N1, f"{FREEZE}thaw").startswith("held")
+        pair.until(lambda: count(pair, N2, "gfs2_inode") < DEFAULT_LIMIT, "the second reader has a small cache")
         read_on_both(pair)
-        pair.until(lambda: cached_files(pair) <= DEFAULT_LIMIT, "the caches are small")
-        assert locks_after_power_cut(pair) <= 4 * DEFAULT_LIMIT
+        pair.until(lambda: forecast_seconds(pair) <= usual + 3, "a short take-over is forecast")
+        print(pair.both(f"journalctl -q -u {UNIT}"), count(pair, N1, "gfs2_inode"))
+        assert locks_after_power_cut(pair) <= 2.2 * DEFAULT_LIMIT
 
         lab.power_on(N2)
         lab.run(N2, f"systemctl is-active {UNIT}", check=True)
         lab.config_path.write_text(unlimited)
         pair.up(timeout=900)
         read_on_both(pair)
+        pair.until(lambda: forecast_seconds(pair) > usual + 20, "a long take-over is forecast")
+        print(f"forecast: {forecast_seconds(pair)} s in place of {usual} s")
         assert locks_after_power_cut(pair) >= 2 * FILES

@@ -19,7 +19,7 @@ from tests.lab.witness_support import WitnessedPair
 
 pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 
-RELEASE = "72230234"
+RELEASE = "ea0f659c"
 RIGHTS = f"cd /srv/files/{SHARE} && stat -c '%u %g %a' old old/name && getfattr -d -m 'acl|ACL' old old/name"
 DAEMONS = "systemctl show -p InvocationID smbd nfs-server ctdb dlm corosync"
 PROCESS = "systemctl show -p MainPID notes"
