@@ -8,7 +8,7 @@ The one Samba runs on the first node, on a second disk. Each column of the pair 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import pairwise
 from pathlib import Path
 
@@ -25,8 +25,8 @@ from tests.lab.cluster import N1, Cluster, booted
 from tests.lab.tutorial_support import held_addresses
 from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, Cost, Server
 
-SPEC = LabSpec(flavour="full", memory=2000, disk=2100, disks=2, client=True)
-LAYOUT_SECONDS = 800
+SPEC = LabSpec(flavour="full", memory=2000, disk=3300, disks=2, client=True)
+LAYOUT_SECONDS = 850
 LARGE_MIB, SMALL_FILES, SAVES, LISTED_FILES = 96, 40, 10, 12_000
 USERS, USERS_SECONDS = 20, 25
 DEFAULTS, FLUSHING, PAIR = "one Samba", "with sync always", "the pair"
@@ -153,8 +153,8 @@ LOADS = (
 )
 
 
-def measure(pair: Cluster, layout: str, progress: Progress) -> str:
-    """Returns the tables. The listings come last, because the tree is made quickly only without a flush for each name."""
+def measure(pair: Cluster, layout: str, progress: Progress) -> Iterator[str]:
+    """Yields the tables. The listings come last, because the tree is made quickly only without a flush for each name."""
     ours = Server(day.ADDRESSES[layout])
     servers = {DEFAULTS: day.PLAIN_DEFAULTS, FLUSHING: day.PLAIN_FLUSHING, PAIR: ours, day.NAMES_LATER: ours}
     desks = {name: Desk(pair, server, f"day{number}") for number, (name, server) in enumerate(servers.items())}
@@ -169,9 +169,11 @@ def measure(pair: Cluster, layout: str, progress: Progress) -> str:
             progress.now(f"{name}: {load.name}")
             results[load.name][name] = load.run(desk)
         pair.lab.run(desk.node, f"sync -f {desk.server.folder}", check=True, timeout=300)
+    yield speed_table(layout, results)
+    yield count_table(results)
     progress.now("listings")
     listings = {DEFAULTS: desks[DEFAULTS].list_twice(), PAIR: desks[day.NAMES_LATER].list_twice()}
-    return "\n\n".join((speed_table(layout, results), count_table(results), listing_table(listings)))
+    yield listing_table(listings)
 
 
 def speed_table(layout: str, results: dict[str, dict[str, Result]]) -> str:
@@ -212,8 +214,8 @@ def main(layouts: tuple[str, ...], disk_kind: str) -> None:
             pair = day.describe_pair(lab, Path(folder), layout)
             day.start_pair(pair)
             lab.run(N1, day.START_PLAIN_SAMBA, check=True, timeout=300)
-            tables = measure(pair, layout, progress)
-        click.echo(f"\n{tables}\n")
+            for one in measure(pair, layout, progress):
+                click.echo(f"\n{one}\n")
 
 
 if __name__ == "__main__":
