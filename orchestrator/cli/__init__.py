@@ -19,6 +19,7 @@ from click.shell_completion import CompletionItem
 
 from orchestrator import __version__
 from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_current_config_flag
+from orchestrator.cli.guesses import ANSWERS, usual_spelling
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.errors import ConfigError, OrchestrateError
 from orchestrator.text.wrap_text import wrap_to_width
@@ -153,6 +154,7 @@ class LazyCommandGroup(SuggestingGroup):
     typed: tuple[str, ...] = ()
     files: tuple[str, ...] = ()
     other_names = COMMAND_SYNONYMS
+    answers = ANSWERS
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """See Group."""
@@ -175,6 +177,7 @@ class LazyCommandGroup(SuggestingGroup):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """See click.Group."""
+        args = usual_spelling(args)
         self.as_json = "--json" in _own_words(args) and args[0] not in TEST_NODE_COMMANDS
         self.typed = orchestrate_command(*_split_off_config_args(args)[1])
         name, command, rest = super().resolve_command(ctx, args)

@@ -70,7 +70,9 @@ def backup(
     COMMAND has to keep ACLs and extended attributes, or restored files lose their rights. For an example, and for how to
     restore: `orchestrate explain backup-reference`. For scheduled backups, see `orchestrate backups`."""
     if remove == bool(command):
-        raise click.UsageError("type either a command after --, or --remove")
+        raise click.UsageError(
+            "type either a command after --, or --remove. To back up the files now: orchestrate backups now"
+        )
     config = read_config(obj)
     require_known_resource(config, resource)
     request = BackupRequest(resource, command, require_storage_node(config, node) if node else "", size, freeze)

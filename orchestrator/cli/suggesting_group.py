@@ -11,9 +11,11 @@ from orchestrator.text.did_you_mean import did_you_mean_hint
 
 
 class SuggestingGroup(click.Group):
-    """See click.Group. `other_names`: what other programs call a command of this one."""
+    """See click.Group. `other_names`: what other programs call a command of this one. `answers`: what to say to a
+    guess for which there is no single command."""
 
     other_names: Mapping[str, str] = MappingProxyType({})
+    answers: Mapping[str, str] = MappingProxyType({})
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """See click.Group. If an option stands before the command that has it, the refusal shows its place."""
@@ -38,6 +40,8 @@ class SuggestingGroup(click.Group):
                 ctx.exit()
             return self.resolve_command(ctx, [*rest, "--help"])
         if self.get_command(ctx, name) is None:
+            if answer := self.answers.get(name.lower()):
+                ctx.fail(f"No such command '{name}'. {answer}")
             begun = [command for command in self.list_commands(ctx) if command.startswith(name.lower())]
             other = self.other_names.get(name.lower()) or (begun[0] if len(begun) == 1 else None)
             options = (option for one in self.get_params(ctx) for option in one.opts)
