@@ -8,7 +8,6 @@ import threading
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from pathlib import Path
 from types import FrameType
 from typing import TypeVar
 
@@ -35,7 +34,7 @@ from orchestrator.config import Config
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, UserDeclinedError
 from orchestrator.logs import open_log
-from orchestrator.node.lease import describe_this_run
+from orchestrator.node.lease import describe_this_run, own_boot_id
 from orchestrator.node.records import drill_to_json
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.render.progress_screen import ProgressScreen
@@ -48,7 +47,6 @@ from states.model.goal import Refused
 from states.model.remedy import Advice, orchestrate_command
 from states.model.state_enums import Direction
 
-OWN_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 Result = TypeVar("Result")
 
 
@@ -229,7 +227,7 @@ async def _look_with_checks(config: Config) -> ClusterFacts:
 
 
 def _plan_or_refuse(config: Config, facts: ClusterFacts, service: str, node: str) -> DrillPlan:
-    plan = plan_drill(build_forecaster(config, facts), service, OWN_BOOT_ID.read_text().strip(), node)
+    plan = plan_drill(build_forecaster(config, facts), service, own_boot_id(), node)
     if isinstance(plan, Refused):
         raise RefusedError(plan)
     return plan

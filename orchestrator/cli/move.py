@@ -231,7 +231,7 @@ def _move_service(
     if there not in goal.resources[0].nodes:
         raise ConfigError(f"{there} has no storage. {service} can run on {' or '.join(goal.resources[0].nodes)}")
     if there != here and service == config.samba_service:
-        require_shares_to_open_without(config, facts, here, f"move {service} to {there}")
+        anyio.run(require_shares_to_open_without, config, facts, here, f"move {service} to {there}")
     is_asked = there != here and (as_json or not quiet)
     listed["findings"] = warn_of_differences(config, facts, (service,), quiet=quiet) if is_asked else []
     for line in () if quiet or as_json else open_files_lines(in_use):

@@ -27,7 +27,7 @@ def move_addresses(obj: dict[str, Path | None], config: Config, emptied: str, *,
         before = anyio.run(connect_and_look_at_nodes, config)
         returning = recorded_move(before).node
         giver = emptied or next((one for one in config.storage_nodes if returning and one != returning), "")
-        require_shares_to_open_without(config, before, giver, f"move addresses from {giver}")
+        anyio.run(require_shares_to_open_without, config, before, giver, f"move addresses from {giver}")
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
         _, facts, sent = run_to_goal(config, goal, journal, screen, waits=False)
     if as_json:

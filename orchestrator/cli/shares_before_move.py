@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import anyio
-
 from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import Config
 from orchestrator.errors import RefusedError
@@ -14,20 +12,20 @@ from states.model.goal import Refused
 from states.model.problem import Problem
 
 
-def share_broken_by_leaving(config: Config, facts: ClusterFacts, node: str) -> Problem | None:
+async def share_broken_by_leaving(config: Config, facts: ClusterFacts, node: str) -> Problem | None:
     """Return the problem of a share that opens on this serving node but would refuse its clients on the other node, or
     None."""
     if not config.share or node not in config.storage_nodes or not serves_shares(config, facts.node(node)):
         return None
-    found = anyio.run(_try_shares, config, facts)
+    found = await _try_shares(config, facts)
     others = (share_that_a_move_breaks(found, one) for one in config.storage_nodes if one != node)
     return next(filter(None, others), None)
 
 
-def require_shares_to_open_without(config: Config, facts: ClusterFacts, node: str, what: str) -> None:
+async def require_shares_to_open_without(config: Config, facts: ClusterFacts, node: str, what: str) -> None:
     """Raise RefusedError if a share that opens on this node would refuse its clients on the other node. `what`: the
     step that would take this node's clients away."""
-    if worse := share_broken_by_leaving(config, facts, node):
+    if worse := await share_broken_by_leaving(config, facts, node):
         raise RefusedError(Refused("layer-failed", what, f"{worse.what}: {worse.evidence}", worse.advice))
 
 

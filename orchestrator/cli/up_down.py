@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -50,16 +50,16 @@ from orchestrator.cli.common import (
 from orchestrator.cli.resync_wait import wait_for_resync
 from orchestrator.cli.shares_before_move import require_shares_to_open_without, share_broken_by_leaving
 from orchestrator.config import Config
-from orchestrator.config.service_move_goal import goal_for_service_move, services_to_move_off
 from orchestrator.config.share_addresses import dns_records, lines_for_clients
 from orchestrator.durable_files import owner_only_umask
-from orchestrator.errors import OrchestrateError, RefusedError
+from orchestrator.errors import RefusedError
 from orchestrator.file_server.shares.findings import finish_shares
 from orchestrator.file_server.shares.new_overlaps import refuse_new_overlap
 from orchestrator.file_server.shares.trial import find_refusing_shares
 from orchestrator.file_server.users.node_calls import AccountNodes
 from orchestrator.file_server.users.spread import find_account_problems
 from orchestrator.layers.connections.catch_up import record_connections
+from orchestrator.node.lease import own_boot_id, own_user_and_host
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.probe import Question
 from orchestrator.render import (
@@ -71,7 +71,10 @@ from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.engine import Engine, ResyncPatience
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
 from orchestrator.run.poll_interval import POLL_SECONDS
-from orchestrator.run.reboot import reboot_and_wait, refuse_boot_without_drbd
+from orchestrator.run.reboot import refuse_boot_without_drbd
+from orchestrator.run.rolling_job import JobRequest, JobResult, NodeWork, Requester, RollingJob
+from orchestrator.run.run_outcome import RunOutcome
+from orchestrator.run.stop_node import NodeStopper
 from states.abilities.backup.restore import goal_without_servers
 from states.abilities.installation.facts import Installed
 from states.abilities.installation.plan import installs
@@ -85,6 +88,7 @@ from states.health.unserved import SHARE_REFUSES, facts_with_probed_outages
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, GoalReached, RefusalKind, Refused, RunLedger
+from states.model.job import Job, JobKind
 from states.model.problem import Problem
 from states.model.profiles import NO_STACK
 from states.model.service_checks import failed_check_advice
@@ -93,7 +97,8 @@ from states.planning.address_move import refuse_stop_beside_unreached_node
 from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.unfinished_work_summary import describe_unfinished_work
-from states.planning.version_hand_over import hand_over_goals, without_conflicting_layers
+from states.planning.version_hand_over import without_conflicting_layers
+from states.rules.jobs import job_to_resume
 from states.rules.mixed_versions import refuse_unequal_installations, version_conflicts
 from states.rules.stack_layers import why_node_cannot_serve, why_node_does_not_serve
 from states.rules.stale_copy import RISK_FLAG
@@ -148,7 +153,7 @@ def up(
     )
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
 
-        def reach(wanted: Goal) -> Outcome:
+        def reach(wanted: Goal) -> RunOutcome:
             if config.backup.restore:
                 _restore_backup(config, wanted, journal, screen, quiet=quiet)
             return run_to_goal(config, wanted, journal, screen, waits=not no_wait, last=True)
@@ -160,7 +165,7 @@ def up(
                 raise
             _confirm_old_data_risk(error.refused)
             outcome = reach(evolve(goal, risks_old_data=True))
-        if not degraded and not running_resyncs(goal, outcome[1]):
+        if not degraded and not running_resyncs(goal, outcome.facts):
             outcome = _upgrade_running_nodes(config, goal, outcome, journal, screen)
         if not degraded and config.versions is not None:
             outcome = _convert_volumes(config, outcome, journal, screen, agreed=convert_volumes, may_ask=not as_json)
@@ -178,39 +183,40 @@ def _restore_backup(config: Config, goal: Goal, journal: Journal, screen: Progre
         below = goal_without_servers(goal)
         facts = anyio.run(
             partial(_reach_goal, config, below, journal, screen, ResyncPatience.NONE, False, prepares=True)
-        )[1]
+        ).facts
     restore_before_serving(config, facts, screen, quiet=quiet)
 
 
 def _upgrade_running_nodes(
-    config: Config, goal: Goal, outcome: Outcome, journal: Journal, screen: ProgressScreen
-) -> Outcome:
+    config: Config, goal: Goal, before: RunOutcome, journal: Journal, screen: ProgressScreen
+) -> RunOutcome:
     """Restart each node that has to go to DRBD 9. Raises RefusedError."""
-    for _ in config.storage_nodes:
-        node = next_node_to_upgrade(goal, outcome[1])
+    outcome = before
+    for _ in config.storage_nodes:  # whether the next one can follow is known only afterwards
+        node = next_node_to_upgrade(goal, outcome.facts)
         if isinstance(node, Refused):
             raise RefusedError(node)
         if node:
             screen.show_message(f"Upgrading {node} to DRBD 9.")
-            outcome = _restart_node(config, goal, node, outcome, journal, screen, reboot=False)
+            request = JobRequest(JobKind.UPGRADE, goal, [NodeWork(node)])
+            outcome = run_rolling_job(config, request, journal, screen).outcome.after(outcome)
     return outcome
 
 
 def _convert_volumes(
-    config: Config, outcome: Outcome, journal: Journal, screen: ProgressScreen, *, agreed: bool, may_ask: bool
-) -> Outcome:
+    config: Config, before: RunOutcome, journal: Journal, screen: ProgressScreen, *, agreed: bool, may_ask: bool
+) -> RunOutcome:
     """Give each node the pool that versions need. Raises RefusedError and StepFailedError."""
-    from orchestrator.cli.versions_convert import convert_volume, volumes_to_convert
+    from orchestrator.abilities.versions.convert import conversion_work
+    from orchestrator.cli.versions_convert import volumes_to_convert
 
-    for volume in volumes_to_convert(config, outcome[1], screen, agreed=agreed, may_ask=may_ask):
+    volumes = volumes_to_convert(config, before.facts, screen, agreed=agreed, may_ask=may_ask)
+    if not volumes:
+        return before
+    for volume in volumes:
         screen.show_message(describe_conversion(volume))
-        stops = 0 if volume.pool else stop_node(config, volume.node, outcome[1], journal, screen)[2]
-        try:
-            anyio.run(convert_volume, config, volume, screen)
-        finally:
-            reached, facts, starts = run_to_goal(config, config.build_goal(Direction.UP), journal, screen)
-        outcome = reached, facts, outcome[2] + stops + 1 + starts
-    return outcome
+    request = JobRequest(JobKind.CONVERSION, config.build_goal(Direction.UP), list(map(conversion_work, volumes)))
+    return run_rolling_job(config, request, journal, screen).outcome.after(before)
 
 
 def _confirm_old_data_risk(refused: Refused) -> None:
@@ -249,7 +255,7 @@ def down(obj: dict[str, Path | None], only: str | None, degraded: bool, as_json:
             before = anyio.run(connect_and_look_at_nodes, config)
             if why := _why_stop_ends_serving(config, before, only):
                 screen.show_message(f"warning: {why}. These files will not be served while {only} is stopped.")
-            _move_clients_off_node(config, only, before, journal, screen)
+            anyio.run(node_stopper(config, journal, screen).move_clients_off, only, before)
         reached, facts, sent = run_to_goal(config, goal, journal, screen)
         if only and goal.arbiter.has_handler and _is_frozen(facts):
             screen.show_message(f"Writes wait until it is certain that {only} cannot serve.")
@@ -269,7 +275,7 @@ def _why_stop_ends_serving(config: Config, facts: ClusterFacts, node: str) -> st
             return "; ".join(why.values())
     if refused := refuse_stop_beside_unreached_node(facts, node):
         return refused.evidence
-    return broken.what if (broken := share_broken_by_leaving(config, facts, node)) else ""
+    return broken.what if (broken := anyio.run(share_broken_by_leaving, config, facts, node)) else ""
 
 
 def _is_frozen(facts: ClusterFacts) -> bool:
@@ -306,54 +312,51 @@ def restart(obj: dict[str, Path | None], rolling: bool, reboot: bool, as_json: b
     with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
         if reboot:
             anyio.run(_require_drbd_in_next_kernels, config)
-        # a node is stopped only if the other one can serve alone
-        goal = config.build_goal(Direction.UP)
-        outcome = run_to_goal(config, _goal_before_restart(config, goal), journal, screen)
-        for node in (*config.storage_nodes, *config.quorum_only_nodes):
-            outcome = _restart_node(config, goal, node, outcome, journal, screen, reboot=reboot)
+        goal, facts = config.build_goal(Direction.UP), anyio.run(connect_and_look_at_nodes, config)
+        has_ctdb = goal.stack is not None and config.samba.clustering == "ctdb"
+        if has_ctdb and (refused := refuse_unequal_installations(goal.stack or NO_STACK, facts)):
+            raise RefusedError(refused)
+        resumed = job_to_resume(facts, JobKind.RESTART, reboots=reboot)
+        nodes = (*config.storage_nodes, *config.quorum_only_nodes) if resumed is None else resumed.nodes_left
+        before = start_all_before_job(config, facts, resumed, journal, screen)
+        request = JobRequest(JobKind.RESTART, goal, [NodeWork(node) for node in nodes], reboot, resumed)
+        outcome = run_rolling_job(config, request, journal, screen).outcome.after(before)
     print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet)
     return 0
 
 
-def _goal_before_restart(config: Config, goal: Goal) -> Goal:
-    """Return the goal to reach before the first node is stopped. Raises RefusedError if the nodes could not serve
-    together after the restart."""
-    if goal.stack is None or config.samba.clustering != "ctdb":
-        return goal
-    facts = anyio.run(connect_and_look_at_nodes, config)
-    if refused := refuse_unequal_installations(goal.stack, facts):
-        raise RefusedError(refused)
-    return without_conflicting_layers(goal, facts)
+def start_all_before_job(
+    config: Config, facts: ClusterFacts, resumed: Job | None, journal: Journal, screen: ProgressScreen
+) -> RunOutcome:
+    """Start both nodes, because a node is stopped only if the other one can serve alone. A resumed job sees to
+    that itself."""
+    if resumed is not None:
+        return RunOutcome(GoalReached(), facts, 0)
+    return run_to_goal(config, without_conflicting_layers(config.build_goal(Direction.UP), facts), journal, screen)
 
 
-def _restart_node(
-    config: Config, goal: Goal, node: str, before: Outcome, journal: Journal, screen: ProgressScreen, *, reboot: bool
-) -> Outcome:
-    """Stop one node while the other one serves, and reach `goal` again. The steps of `before` count, too."""
-    _, stopped, stops = stop_node(config, node, before[1], journal, screen)
-    if reboot:
-        reboot_node(config, node, screen)
-    is_first = node == config.storage_nodes[0]  # its new Samba starts when the second node hands the clients over
-    wanted = without_conflicting_layers(goal, stopped) if is_first else goal
-    reached, facts, more = run_to_goal(config, wanted, journal, screen)
-    return reached, facts, before[2] + stops + more
+def run_rolling_job(config: Config, request: JobRequest, journal: Journal, screen: ProgressScreen) -> JobResult:
+    """Raises what `RollingJob.run` raises."""
+
+    async def run() -> JobResult:
+        requester = Requester(*new_holder_and_run_id(), own_user_and_host(), int(wall_clock()), own_boot_id())
+        async with connect_to_nodes(config) as remote:
+            stopper, look = node_stopper(config, journal, screen), partial(look_at_all_nodes, remote)
+            return await RollingJob(request, requester, remote, journal, stopper, look).run()
+
+    return anyio.run(run)
 
 
-def stop_node(config: Config, node: str, facts: ClusterFacts, journal: Journal, screen: ProgressScreen) -> Outcome:
-    """Move a node's clients to the other node, and then stop everything on the node. Raises what the engine raises."""
-    if refused := refuse_stop_beside_unreached_node(facts, node):
-        raise RefusedError(refused)
-    require_shares_to_open_without(config, facts, node, f"stop {node}")
-    moves = _move_clients_off_node(config, node, facts, journal, screen)
-    goal = config.build_goal(Direction.DOWN, only=frozenset({node}))
-    reached, stopped, stops = run_to_goal(config, goal, journal, screen)
-    return reached, stopped, moves + stops
+def node_stopper(config: Config, journal: Journal, screen: ProgressScreen) -> NodeStopper:
+    """Return a NodeStopper whose runs are those of a typed command."""
 
+    async def reach(goal: Goal) -> RunOutcome:
+        return await _reach_goal(config, goal, journal, screen, _patience_for(goal, waits=True), last=False)
 
-def reboot_node(config: Config, node: str, screen: ProgressScreen) -> None:
-    """Reboot a node that is stopped, and wait for it. Raises RefusedError and StepFailedError."""
-    screen.show_message(f"Rebooting {node}.")
-    anyio.run(_reboot_node, config, node)
+    async def require_shares(facts: ClusterFacts, node: str) -> None:
+        await require_shares_to_open_without(config, facts, node, f"stop {node}")
+
+    return NodeStopper(config, screen, reach, require_shares)
 
 
 @contextmanager
@@ -376,18 +379,17 @@ def open_journal_and_screen(
         yield journal, screen
 
 
-Outcome = tuple[GoalReached, ClusterFacts, int]
-"""What was reached, what is seen then, and how many steps were sent."""
-
-
 def run_to_goal(
     config: Config, goal: Goal, journal: Journal, screen: ProgressScreen, *, waits: bool = True, last: bool = False
-) -> Outcome:
+) -> RunOutcome:
     """Reach one goal. `waits`: also for the end of a resync, which a move never needs. `last`: the command ends with
     this goal, so the administrator may leave during a resync. Raises what the engine raises."""
-    waits = waits and not any(one.to for one in goal.resources)
-    patience = ResyncPatience.SHORT if waits else ResyncPatience.NONE
-    return anyio.run(_reach_goal, config, goal, journal, screen, patience, last)
+    return anyio.run(_reach_goal, config, goal, journal, screen, _patience_for(goal, waits=waits), last)
+
+
+def _patience_for(goal: Goal, *, waits: bool) -> ResyncPatience:
+    is_move = any(one.to for one in goal.resources)
+    return ResyncPatience.SHORT if waits and not is_move else ResyncPatience.NONE
 
 
 async def _reach_goal(
@@ -399,7 +401,7 @@ async def _reach_goal(
     last: bool,
     *,
     prepares: bool = False,
-) -> Outcome:
+) -> RunOutcome:
     ledger, sent = RunLedger(newest=last_known_identifiers(journal.past)), 0
     with screen:
         async with connect_to_nodes(config) as remote:
@@ -426,7 +428,9 @@ async def _reach_goal(
                 if not engine.ended_before_resync:
                     facts = await _facts_after_rehearsal(remote, engine.facts, screen) if last else engine.facts
                     taken += tuple(f"{one.what}: {one.evidence}" for one in rehearsal_problems(facts) if last)
-                    return GoalReached(reached.warnings + taken), facts_with_probed_outages(facts, found), sent
+                    return RunOutcome(
+                        GoalReached(reached.warnings + taken), facts_with_probed_outages(facts, found), sent
+                    )
                 facts = await look_at_all_nodes(remote)
                 rest = build_plan(goal, facts, RunLedger(failed=engine.ledger.failed))
                 if patience is ResyncPatience.NONE and rest.refused is not None:
@@ -434,7 +438,7 @@ async def _reach_goal(
                 for line in describe_life_during_resync(goal, facts, rest) if last else ():
                     screen.show_message(line)
                 if patience is ResyncPatience.NONE:
-                    return GoalReached(rest.warnings + taken), facts, sent
+                    return RunOutcome(GoalReached(rest.warnings + taken), facts, sent)
                 is_served = last and summarize_serving(goal, facts).answer is ServingState.YES
                 for line in lines_for_clients(config) if is_served else ():
                     screen.show_message(line)
@@ -503,51 +507,9 @@ async def _run_engine(config: Config, engine: Engine) -> GoalReached:
         raise
 
 
-def _move_clients_off_node(
-    config: Config, node: str, facts: ClusterFacts, journal: Journal, screen: ProgressScreen
-) -> int:
-    """Move the clients of a node that is to be stopped to the other node. Returns how many steps were sent."""
-    sent = _hand_over_to_other_version(config, node, facts, journal, screen)
-    for name, other in services_to_move_off(config, node, facts):
-        try:
-            sent += run_to_goal(config, goal_for_service_move(config, name, other), journal, screen)[2]
-        except RefusedError:
-            screen.show_message(f"{name} cannot run on {other}. It is to run on {node}, as before.")
-            with suppress(OrchestrateError):  # why it could not leave is what matters
-                run_to_goal(config, goal_for_service_move(config, name, node), journal, screen)
-            raise
-    return sent
-
-
-def _hand_over_to_other_version(
-    config: Config, node: str, facts: ClusterFacts, journal: Journal, screen: ProgressScreen
-) -> int:
-    """Hand the clients over if the other node has another version of Samba, and return how many steps were sent. With
-    equal versions, ctdb moves the clients by itself."""
-    goal = config.build_goal(Direction.UP)
-    goals = hand_over_goals(goal, facts, node)
-    if goals is None:
-        for conflict in (one for one in version_conflicts(goal.stack or NO_STACK, facts) if one.node == node):
-            screen.show_message(f"warning: {conflict.evidence}. To read how to go on: orchestrate explain updates")
-        return 0
-    screen.show_message(f"The nodes have different versions of Samba. Clients wait while {node} hands them over.")
-    try:
-        return run_to_goal(config, goals[0], journal, screen)[2]
-    except RefusedError:
-        screen.show_message(f"The other node cannot serve. Starting Samba on {node} again.")
-        with suppress(OrchestrateError):  # why the other node could not serve is what matters
-            run_to_goal(config, goals[1], journal, screen)
-        raise
-
-
 async def _require_drbd_in_next_kernels(config: Config) -> None:
     async with connect_to_nodes(config) as remote:
         await refuse_boot_without_drbd(remote, config.node_names)
-
-
-async def _reboot_node(config: Config, node: str) -> None:
-    async with connect_to_nodes(config) as remote:
-        await reboot_and_wait(remote, node)
 
 
 def print_run_outcome(

@@ -7,7 +7,7 @@ import sys
 import anyio
 import click
 
-from orchestrator.abilities.versions.convert import give_pool, read_backing_volume
+from orchestrator.abilities.versions.convert import read_backing_volume
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import Config
@@ -61,15 +61,3 @@ def volumes_to_convert(
 async def _read_volumes(config: Config) -> list[BackingVolume]:
     async with connect_to_nodes(config) as remote:
         return [await read_backing_volume(config, remote.transport, node) for node in config.storage_nodes]
-
-
-async def convert_volume(config: Config, volume: BackingVolume, watch: ProgressListener) -> None:
-    """Give a volume its thin pool with `give_pool`. A failure is also shown here, because an error from starting the
-    node again may replace it."""
-    try:
-        async with connect_to_nodes(config) as remote:
-            await give_pool(remote.transport, volume)
-    except StepFailedError:
-        advice = Advice("to finish it when both nodes run", CONVERT)
-        watch.show_message(add_current_config_flag(f"warning: the conversion on {volume.node} has not ended; {advice}"))
-        raise

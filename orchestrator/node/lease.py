@@ -35,10 +35,15 @@ class LeaseHeldByOther:
     who: str = ""  # COMMAND USER@HOST SECONDS since the epoch; "" for a version that does not say
 
 
+def own_boot_id() -> str:
+    """Return the id of this boot of this machine, as a look has it for a node."""
+    return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+
+
 def local_machine_id() -> str:
     """Return an id for this boot of this machine and for our PID namespace. A container has the same boot, but its own
     process numbers."""
-    boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip().replace("-", "")[:16]
+    boot = own_boot_id().replace("-", "")[:16]
     return boot + "".join(filter(str.isdigit, str(Path("/proc/self/ns/pid").readlink())))
 
 
@@ -94,11 +99,16 @@ def parse_lease_held(node: str, text: str) -> LeaseHeldByOther | None:
 
 def describe_this_run(command: str, now: float) -> str:
     """This run as others show it to users: command, user, host and start time."""
+    return f"{command} {own_user_and_host()} {int(now)}"
+
+
+def own_user_and_host() -> str:
+    """Return USER@HOST of this process."""
     try:
         user = getpass.getuser()
     except (KeyError, OSError):  # a container's user may have no name
         user = str(os.getuid())
-    return f"{command} {user}@{socket.gethostname()} {int(now)}"
+    return f"{user}@{socket.gethostname()}"
 
 
 def describe_other_run(who: str) -> str:
@@ -107,9 +117,13 @@ def describe_other_run(who: str) -> str:
     where, _, since = rest.rpartition(" ")
     if not re.fullmatch("[0-9]{1,11}", since):  # with more it is no time
         return ""
-    began = datetime.fromtimestamp(int(since)).astimezone()
-    when = f"{began:%H:%M}" if began.date() == datetime.now().astimezone().date() else f"{began:%Y-%m-%d %H:%M}"
-    return f"Another `orchestrate {command}` ({where}, since {when})"
+    return f"Another `orchestrate {command}` ({where}, since {format_start_time(int(since))})"
+
+
+def format_start_time(seconds: int) -> str:
+    """Format seconds since the epoch as a time of day, with the date unless that is today."""
+    began = datetime.fromtimestamp(seconds).astimezone()
+    return f"{began:%H:%M}" if began.date() == datetime.now().astimezone().date() else f"{began:%Y-%m-%d %H:%M}"
 
 
 def parse_taken_lease_epoch(text: str) -> int | None:

@@ -18,6 +18,7 @@ from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.config.share_addresses import places_of_clients
 from orchestrator.drbd.forecasts import build_forecaster, losses_of_serving_nodes
+from orchestrator.node.job_record import describe_job
 from orchestrator.render.addresses import address_lines
 from orchestrator.render.next_step import next_step_lines
 from orchestrator.render.what_if import what_if_table
@@ -62,8 +63,9 @@ from states.model.supervisor_status import SupervisorStatus
 from states.planning.next_step_advice import next_step
 from states.planning.plan import Plan
 from states.rules.config_safety_rules import find_unusable_definition
+from states.rules.jobs import seen_job
 from states.rules.other_cluster_managers import find_resource_manager
-from states.rules.supervisor_limits import refuse_node_in_maintenance
+from states.rules.supervisor_limits import TAKEN_DOWN, refuse_node_in_maintenance
 from states.watch.state_colours import (
     GOOD,
     HARMLESS_CAUSES,
@@ -155,6 +157,8 @@ def print_cluster_state(
     answer = health.serving
     brief = brief and stack is not None and answer.answer is ServingState.YES
     print_wrapped(out, answer.summary, "bold" if answer.answer is ServingState.YES else "bold red")
+    if (job := seen_job(facts)) is not None:
+        print_wrapped(out, describe_job(job), "bold yellow")
     rooms = list(file_system_rooms(goal, facts))
     _print_room((one for one in rooms if one.room.is_low), out)
     if brief and (places := places_of_clients(config)):
@@ -419,7 +423,9 @@ def _print_node_problems(facts: ClusterFacts, node: NodeFacts, skipped: set[str]
         )
         return
     kept = refuse_node_in_maintenance(ClusterFacts((node,)), (node.name,))
-    if kept is not None:
+    job = seen_job(facts)
+    is_stopped_by_job = job is not None and job.job.node == node.name and node.maintenance == TAKEN_DOWN
+    if kept is not None and not is_stopped_by_job:
         print_wrapped(out, f"{kept[0]}, so the supervisor repairs nothing there\n    {kept[1]}", "yellow")
     for fact in node.layers:
         if fact.state is not Layer.UP and fact.name not in skipped:

@@ -70,6 +70,7 @@ from states.planning.decide import decide
 from states.planning.during_resync import is_only_resync_left, is_wait_for_resync
 from states.planning.follow_up_steps import PreparedPromotion, batch_follow_up_steps, prepare_promotion
 from states.planning.node_record_steps import pending_record_steps
+from states.rules.jobs import without_job
 from states.watch.resync_progress import ResyncProgress
 
 UNSYNCED_RECORD_KINDS = frozenset({"looked", "awaits", "came", "moved", "known"})
@@ -138,7 +139,7 @@ class Engine:
     @property
     def facts(self) -> ClusterFacts:
         """The newest facts of the cluster."""
-        return self._store.facts
+        return without_job(self._store.facts) if self._lease.has_ended_job else self._store.facts
 
     @property
     def resyncs(self) -> dict[str, ResyncProgress]:

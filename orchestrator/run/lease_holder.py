@@ -15,6 +15,7 @@ from anyio.abc import TaskGroup
 from attrs import define, field
 
 from orchestrator.errors import LeaseHeldError, OrchestrateError, RefusedError, StepFailedError
+from orchestrator.node.job_record import describe_job
 from orchestrator.node.lease import (
     LEASE_TTL_SECONDS,
     LeaseHeldByOther,
@@ -24,13 +25,16 @@ from orchestrator.node.lease import (
     parse_lease_requester,
 )
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
+from orchestrator.run.job_record_writer import write_job_record
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, Refused
+from states.model.job import JobStage
 from states.model.state_enums import Direction
+from states.rules.jobs import is_in_the_way, seen_job
 from states.rules.node_reachability import SUDO
 from states.rules.supervisor_limits import TAKEN_DOWN
 
@@ -62,12 +66,14 @@ class LeaseHolder:
     epochs: dict[str, int] = field(factory=dict)
     wanted: str = ""
     has_skipped_look: bool = False
+    has_ended_job: bool = False
     _renewed: dict[str, float] = field(factory=dict)  # by node: when anything last did it
     _renewing: set[str] = field(factory=set)
     _marked: set[str] = field(factory=set)
 
     async def acquire_all(self) -> dict[str, NodeReply]:
-        """Take the lease of every node and look, in one round trip each. Raises LeaseHeldError."""
+        """Take the lease of every node and look, in one round trip each. Raises LeaseHeldError, also if a long job is in
+        the way."""
         began = anyio.current_time()
         answers = {node.name: NodeReply(evolve(node, seen_at=began), sent=False) for node in self.unseen}
         asked = [name for name in self.remote.config.node_names if name not in answers]
@@ -90,7 +96,18 @@ class LeaseHolder:
                 self.check_still_held(answers[name])
         for answer in answers.values():
             self.check_still_held(answer, began)
+        if not is_supervisor_holder(self.holder):
+            require_no_job(ClusterFacts(tuple(answer.facts for answer in answers.values())), self.holder, self.is_dead)
         return answers
+
+    async def _end_interrupted_job(self, facts: ClusterFacts) -> None:
+        """The job's process may only be asleep. It must not go on with a node that this run starts or stops."""
+        seen = seen_job(facts)
+        if seen is not None and seen.job.holder != self.holder and not self.has_ended_job:
+            await write_job_record(self.remote.transport, facts, evolve(seen.job, stage=JobStage.ENDED))
+            self.has_ended_job = True
+            interrupted = evolve(seen, has_holder=False)
+            self.watch.show_message(f"{describe_job(interrupted)} This command ends that job; {interrupted.advice}")
 
     async def _try_acquire_on_node(self, name: str, answers: dict[str, NodeReply], complete: anyio.Event) -> None:
         """Ask one node. Then renew its lease until all have answered, because one that hangs takes longer than a lease
@@ -205,6 +222,7 @@ class LeaseHolder:
         step, so a refused command changes nothing. Returns False if a node did not answer. Raises StepFailedError."""
         if goal.unasked or goal.empties is not None:
             return True
+        await self._end_interrupted_job(facts)
         wants = TAKEN_DOWN if goal.direction is Direction.DOWN else ""
         about = goal.only or frozenset(self.remote.config.node_names)
         # an error raised in a task would end the run as a group of errors, which reads as a bug
@@ -264,6 +282,15 @@ class LeaseHolder:
         async with anyio.create_task_group() as group:
             for name in self.epochs:
                 group.start_soon(self.remote.release_lease, name, self.holder)
+
+
+def require_no_job(facts: ClusterFacts, holder: str, is_dead: Callable[[str], bool] = is_holder_dead) -> None:
+    """Raises LeaseHeldError if a long job is in the way of the command of `holder`."""
+    seen = seen_job(facts)
+    if seen is not None and is_in_the_way(seen, facts, holder, has_died=is_dead(seen.job.holder)):
+        error = LeaseHeldError(f"{describe_job(seen)}\n  next: wait for it to end, then type the same again")
+        error.advice = seen.advice
+        raise error
 
 
 def describe_lease_holder(held: LeaseHeldByOther) -> str:

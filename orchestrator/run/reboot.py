@@ -10,7 +10,8 @@ from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.layers.profiles import profile_named_in_config
 from orchestrator.node.next_kernel import fetch_next_kernels
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import call_node
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.health.next_kernel import next_kernel_finding
@@ -27,8 +28,8 @@ async def refuse_boot_without_drbd(remote: NodeScriptRunner, nodes: Iterable[str
         raise RefusedError(Refused("boots-with-drbd", f"reboot {found.where}", seen, found.advice))
 
 
-async def reboot_and_wait(remote: NodeScriptRunner, node: str) -> None:
-    """Reboot one node and wait until it answers with a new boot id.
+async def reboot_and_wait(remote: NodeScriptRunner, node: str, guard: str) -> None:
+    """Reboot one node and wait until it answers with a new boot id. `guard`: shell text that can prevent the reboot.
 
     Raises RefusedError if that takes longer than `boot_timeout`, if the node has no boot id to compare, or if
     it would come back without its DRBD. Raises StepFailedError if it refuses."""
@@ -45,9 +46,8 @@ async def reboot_and_wait(remote: NodeScriptRunner, node: str) -> None:
             )
         )
     await refuse_boot_without_drbd(remote, (node,))
-    outcome = await remote.transport.run(
-        Command(node, profile_named_in_config(remote.config).reboot_command, CommandEffect.IDEMPOTENT, 30.0)
-    )
+    command = profile_named_in_config(remote.config).reboot_command
+    outcome = await call_node(remote.transport, node, guard, command, effect=CommandEffect.IDEMPOTENT)
     if isinstance(outcome, CommandExited) and 0 < outcome.code < 128:  # otherwise the reboot may have ended the session
         raise StepFailedError(f"reboot {node}: {decode_and_sanitize(outcome.stderr).strip() or f'exit {outcome.code}'}")
     limit = remote.config.cluster.boot_timeout

@@ -4,7 +4,7 @@ decides."""
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, TypeVar
 
 from attrs import frozen
 
@@ -19,6 +19,7 @@ from states.model.goal import Goal, RunLedger, RunState, Step
 from states.planning.expected_effects import facts_after_step
 from states.planning.step_safety_gate import refuse_if_rule_violated
 
+Result = TypeVar("Result")
 Leases = tuple[tuple[str, str, int], ...]
 """Node, holder, epoch: whose turn it is on each node."""
 Saver = Callable[[Step, ClusterFacts, Leases], Awaitable[str]]
@@ -107,11 +108,8 @@ class StepExecutor:
     ) -> str:
         """Have the victim's changes saved: no command of the node's, but intent and outcome all the same. Returns the
         place."""
-        self._refuse_if_rule_violated(step, facts, ledger)
-        op = self._next_operation_id(step)
-        self._journal.write(self._intent_record(step, op))
+        ended = self._admit_and_record_intent(step, facts, ledger)
         narrate(step)
-        ended = {"kind": "outcome", "run": self._run_id, "op": op, "key": step.key, "node": step.node}
         try:
             place = await saver(step, facts, tuple((node, self._holder, epoch) for node, epoch in epochs.items()))
         except OrchestrateError as error:
@@ -119,6 +117,24 @@ class StepExecutor:
             raise
         self._journal.write({**ended, "said": "saved", "text": place})
         return place
+
+    async def carry_out(self, step: Step, facts: ClusterFacts, work: Callable[[], Awaitable[Result]]) -> Result:
+        """Carry out a step of a job, which holds no lease. Raises RefusedError and JournalError before `work` begins."""
+        ended = self._admit_and_record_intent(step, facts, RunLedger())
+        try:
+            result = await work()
+        except OrchestrateError as error:
+            self._journal.write({**ended, "said": "failed", "text": str(error)})
+            raise
+        self._journal.write({**ended, "said": "done", "text": step.description})
+        return result
+
+    def _admit_and_record_intent(self, step: Step, facts: ClusterFacts, ledger: RunLedger) -> dict[str, Any]:
+        """Return the beginning of the step's outcome record."""
+        self._refuse_if_rule_violated(step, facts, ledger)
+        op = self._next_operation_id(step)
+        self._journal.write(self._intent_record(step, op))
+        return {"kind": "outcome", "run": self._run_id, "op": op, "key": step.key, "node": step.node}
 
     def _refuse_if_rule_violated(self, step: Step, facts: ClusterFacts, ledger: RunLedger) -> None:
         """Ask the step's rules once more, as the gate did, on what is known now. Raises RefusedError."""

@@ -15,6 +15,7 @@ from attrs import asdict, evolve
 from orchestrator.config import Config
 from orchestrator.config.share_addresses import places_of_clients
 from orchestrator.drbd.forecasts import build_forecaster
+from orchestrator.node.job_record import describe_job
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.node.records import drill_to_json
 from orchestrator.render.addresses import describe_move
@@ -36,6 +37,7 @@ from states.health.worst_node_pair import diagnose_worst_node_pair
 from states.machines.addresses import recorded_move
 from states.model.layer_names import machine_label
 from states.model.problem import Problem, Severity, worst_first
+from states.rules.jobs import seen_job
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.outage_outlook import outage_outlook
@@ -197,7 +199,7 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
     snapshot = shown.snapshot
     files, data = snapshot.health.serving, snapshot.health.data
     since = [shown.times.serving[node] for node in files.nodes if node in shown.times.serving]
-    outlook = None
+    outlook, job = None, seen_job(snapshot.facts)
     if trouble_kind(shown) is IncidentKind.OUTAGE:
         forecaster = evolve(build_forecaster(shown.config, snapshot.facts), digest=None)
         command_runs = who_is_changing_cluster(snapshot) == "command"
@@ -222,7 +224,7 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
             {"name": one.name, "words": one.summary, "low": one.room.is_low}
             for one in file_system_rooms(snapshot.goal, snapshot.facts)
         ],
-        "doing": snapshot.doing,
+        "doing": snapshot.doing or (describe_job(job).removesuffix(".") if job else ""),
         "at_work": who_is_changing_cluster(snapshot),
         "take_over": readiness and {"answer": readiness.answer.value, "words": readiness.summary},
         "drill": drill_to_json(snapshot.health.tests.drill),

@@ -12,7 +12,7 @@ from states.arbiters import take_over
 from states.arbiters.quorum import table as tie_breaker
 from states.arbiters.witness import installation as enrolment
 from states.arbiters.witness import table as witness
-from states.machines import addresses, backing_disk, degraded, layer, node, node_record, resource
+from states.machines import addresses, backing_disk, degraded, layer, node, node_record, resource, rolling
 from states.model.state_table import Row
 
 MACHINES: dict[str, tuple[Row, ...]] = {
@@ -27,6 +27,7 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "room": room.TABLE,
     "preparation": preparation.TABLE,
     "upgrade": upgrade.TABLE,
+    "rolling": rolling.TABLE,
     "record": node_record.TABLE,
     "installation": (*installation.TABLE, *enrolment.TABLE),
     "layer": layer.TABLE,

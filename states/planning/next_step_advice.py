@@ -26,6 +26,7 @@ from states.planning.reboot_advice import advice_if_only_a_reboot_helps
 from states.planning.stack_layers import REMEDY_BY_LAYER_STATE
 from states.rules.config_safety_rules import is_only_watched
 from states.rules.found_disk_rules import why_node_cannot_mount
+from states.rules.jobs import seen_job
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
 
 CAUSES_THAT_BLOCK_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
@@ -42,6 +43,18 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
     unserved = failed_check_advice(facts)
     if unserved is not None and advice_if_only_a_reboot_helps(goal, facts) is None:  # else the hang is the cause
         return unserved
+    seen = seen_job(facts)
+    if seen is None:
+        return _advice_beside_jobs(goal, facts, ledger)
+    if seen.runs and all(node.reachable or node.name == seen.job.node for node in facts.nodes):
+        return seen.advice
+    advice = _advice_beside_jobs(goal, facts, ledger)
+    only_starts = advice is None or (advice.first is None and advice.command == UP)
+    # `up` is the shorter way back to the files
+    return seen.advice if only_starts and not any(_has_no_primary(one, facts) for one in goal.resources) else advice
+
+
+def _advice_beside_jobs(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Advice | None:
     if any(not facts.node(name).reachable for wanted in goal.resources for name in wanted.nodes):
         return advice_for_cut_off_node(facts) or reword_advice_for_status(advice_for_lost_node(goal, facts, ledger))
     small = (why_node_cannot_mount(facts, wanted, name) for wanted in goal.resources for name in wanted.nodes)

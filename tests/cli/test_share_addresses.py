@@ -7,6 +7,7 @@ from click.testing import CliRunner
 from orchestrator.cli import up_down
 from orchestrator.config import load
 from orchestrator.config.share_addresses import lines_for_clients, share_address_lines
+from orchestrator.run.run_outcome import RunOutcome
 from states.abilities.installation.steps import RUN_SUPERVISOR
 from states.model.goal import GoalReached, Step
 from states.model.step_kinds import Action
@@ -76,7 +77,7 @@ def test_a_repair_does_not_end_with_the_instructions_for_a_new_pair(tmp_path, mo
 
     def run_to_goal(config, goal, journal, screen, **_):
         screen.on_step_sent(Step(kind, config.node_names[0], "r0"))
-        return GoalReached(), facts_of(config), 1
+        return RunOutcome(GoalReached(), facts_of(config), 1)
 
     monkeypatch.setattr(up_down, "run_to_goal", run_to_goal)
     monkeypatch.setattr(up_down, "read_config", lambda _: config)

@@ -35,6 +35,8 @@ TESTS_OF_COMMANDS = {
 
 OF_PREPARATION = [name for name in ARROWS if name.startswith("preparation:")]
 OF_ADDRESSES = [name for name in ARROWS if name.startswith("addresses:")]
+OF_JOBS = [name for name in ARROWS if name.startswith("rolling:")]
+"""tests/jobs/test_rolling_table.py holds each one against its target."""
 
 
 def overwrite(row, values):
@@ -82,7 +84,7 @@ def test_each_arrow_has_a_name_of_its_own():
 
 
 @pytest.mark.parametrize(
-    "arrow", [name for name in ARROWS if name not in (*TESTS_OF_COMMANDS, *OF_PREPARATION, *OF_ADDRESSES)]
+    "arrow", [name for name in ARROWS if name not in (*TESTS_OF_COMMANDS, *OF_PREPARATION, *OF_ADDRESSES, *OF_JOBS)]
 )
 def test_a_plan_changes_if_the_arrow_is_wrong(arrow):
     row = ARROWS[arrow]

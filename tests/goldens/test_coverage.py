@@ -47,6 +47,8 @@ STEPS_NEVER_PLANNED = {Action.VERIFY, POWER_CYCLE, WIPE}  # each is a command's 
 STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["preparation"]}  # tests/preparation
 STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["addresses"]}  # tests/layers/ctdb/test_move.py, with its rule
 RULES_NEVER_REFUSED |= {"addresses-to-a-server"}
+STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["rolling"]}  # tests/jobs, with its rule
+RULES_NEVER_REFUSED |= {"stopped-for-work"}
 VERDICTS_NEVER_MET = {HandshakeVerdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it
 FROM_EVERYWHERE = {(way, state) for way in Direction for state in Resource}
 

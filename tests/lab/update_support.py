@@ -6,11 +6,12 @@ import base64
 import json
 import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from fixtures.lab.layout import CLIENT
 from fixtures.lab.office import MIRROR
 from tests.lab.cluster import N1, N2
-from tests.lab.office import Writer
+from tests.lab.office import Writer, until
 from tests.lab.task_pages import type_here
 
 REPACK = r"""
@@ -26,6 +27,7 @@ tar -cC new .
 """
 """Each package gets the new version in its description and in its programs, and keeps its scripts."""
 UPDATES = "/var/local/updates"
+HOLD_APT = 'DPkg::Pre-Invoke { ": >/run/waiting; until [ -e /var/go-on ]; do sleep 1; done"; };'
 
 
 def offer_new_samba(pair):
@@ -45,6 +47,17 @@ def offer_new_samba(pair):
     return new
 
 
+def assert_colleague_cannot_disturb(pair):
+    """The colleague's machine has an empty journal."""
+    colleague = "XDG_STATE_HOME=$PWD/colleague; orchestrate"
+    job = json.loads(type_here(pair, f"{colleague} status --json").out)["job"]
+    assert (job["kind"], job["runs"], job["stage"]) == ("update", True, "installing")
+    status, up = (type_here(pair, f"{colleague} {command}") for command in ("status", "up"))
+    print(status.out, up.err)
+    assert ("is installing its updates" in status.out, up.code) == (True, 75)
+    assert pair.sh(job["node"], "grep -c ro: /proc/drbd") == "0"
+
+
 def update_while_a_client_writes(pair):
     """The client has the share at /mnt. Its writes may wait, and none may fail."""
     version = offer_new_samba(pair)
@@ -53,7 +66,16 @@ def update_while_a_client_writes(pair):
     since, boots = pair.sh(CLIENT, "date +%s").strip(), [pair.lab.boots(node) + 1 for node in (N1, N2)]
     writer = Writer(pair, "/month")
     writer.start()
-    said = type_here(pair, "orchestrate update --json", timeout=1500)
+    pair.both(f"echo '{HOLD_APT}' >/etc/apt/apt.conf.d/hold")
+    with ThreadPoolExecutor() as threads:
+        typed = threads.submit(type_here, pair, "orchestrate update --json", timeout=1500)
+        try:
+            until(lambda: typed.done() or any(pair.both("ls /run | grep -x waiting").values()), "apt has begun")
+            assert not typed.done(), typed.result()
+            assert_colleague_cannot_disturb(pair)
+        finally:
+            pair.both(": >/var/go-on")
+        said = typed.result()
     print(said.err, f"the client's longest pause: {writer.longest_pause():.1f} s")
     assert said.code == 0, said
     assert sorted(json.loads(said.out)["rebooted"]) == [N1, N2]

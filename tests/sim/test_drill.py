@@ -122,8 +122,7 @@ def test_it_refuses_a_pair_that_is_not_whole(tmp_path):
 
 def test_it_refuses_on_the_node_that_it_would_crash(tmp_path, monkeypatch):
     async def act(scene, watchman):
-        (tmp_path / "boot_id").write_text(f"{scene.world.machines[0].boot_id}\n")
-        monkeypatch.setattr(command, "OWN_BOOT_ID", tmp_path / "boot_id")
+        monkeypatch.setattr(command, "own_boot_id", lambda: scene.world.machines[0].boot_id)
         error = await Owner(scene, tmp_path).refusal()
         assert error["rule"] == "drill-from-elsewhere"
         assert f"type on {OTHER}" in error["type_next"]

@@ -10,6 +10,7 @@ from attrs import evolve
 from fixtures.situations import WANTED
 from orchestrator.drbd.connection_log import parse_connection_log
 from orchestrator.errors import RefusedError
+from orchestrator.run.run_outcome import RunOutcome
 from states.health.cluster_findings import collect_findings
 from states.model.copy_age import last_primary_nodes
 from states.model.generation_identifiers import MetadataFlag
@@ -125,7 +126,7 @@ def test_only_a_person_takes_the_risk(tmp_path, monkeypatch, capsys, stdin, flag
         goals.append(asked.risks_old_data)
         if not asked.risks_old_data:
             raise RefusedError(build_plan(DEGRADED, BOOTED).refused)
-        return GoalReached(), BOOTED, 1
+        return RunOutcome(GoalReached(), BOOTED, 1)
 
     monkeypatch.setattr("sys.stdin", stdin)
     monkeypatch.setattr("orchestrator.cli.up_down.run_to_goal", go)

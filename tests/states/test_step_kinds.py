@@ -9,6 +9,7 @@ import states
 from orchestrator.node.steps import CALLS
 from states.abilities.growth.steps import ENLARGE_DISK, TABLE, WIPE, Disk, NewSize, Size
 from states.abilities.recovery.steps import SAVE
+from states.machines import rolling
 from states.machines.all_tables import MACHINE_OF_ROW, STEP_KINDS
 from states.model.goal import Step
 from states.model.step_definition import StepKind
@@ -23,7 +24,7 @@ def test_every_kind_has_a_row_and_a_name_of_its_own():
 
 
 def test_every_kind_that_runs_on_a_node_has_a_call():
-    assert set(CALLS) == set(STEP_KINDS.values()) - {SAVE}
+    assert set(CALLS) == set(STEP_KINDS.values()) - {SAVE, *(row.step for row in rolling.TABLE)}
 
 
 def test_every_rule_judges_a_step_and_every_named_rule_exists():

@@ -1,4 +1,4 @@
-"""What `orchestrate update` says when a run has ended, or will end, before the node is started again."""
+"""What `orchestrate update` says about a node that the owner has stopped."""
 
 import json
 from unittest import mock
@@ -25,20 +25,3 @@ def test_a_node_that_was_left_stopped_is_named_although_no_update_is_left(tmp_pa
     ran = CliRunner().invoke(command.update, ["--json"], obj={}, standalone_mode=False, catch_exceptions=False)
     assert (ran.return_value, json.loads(ran.stdout)["rebooted"]) == (0, [])
     assert [OTHER in ran.stderr, "orchestrate up" in ran.stderr, bool(ran.stderr)] == [bool(stopped)] * 3
-
-
-def test_ctrl_c_says_that_apt_goes_on(monkeypatch):
-    monkeypatch.setattr(command, "stop_node", lambda *_: (None, None, 0))
-    screen, install = mock.Mock(), mock.Mock(side_effect=KeyboardInterrupt)
-    with pytest.raises(KeyboardInterrupt):
-        command._update_node(None, ONE, install, (None, None, 0), None, screen, is_last=False)
-    assert f"do not switch {ONE} off" in screen.show_message.call_args[0][0]
-
-
-@pytest.mark.parametrize("typed_on", [ONE, OTHER])
-def test_it_says_so_before_it_reboots_the_node_on_which_it_runs(monkeypatch, typed_on):
-    monkeypatch.setattr("socket.gethostname", lambda: typed_on)
-    monkeypatch.setattr(command, "reboot_node", mock.Mock())
-    screen = mock.Mock()
-    command._install_and_reboot(None, NodeUpdates(ONE, reboot_due=True), screen, [], reboot=False, quiet=False)
-    assert ("ends with the reboot" in str(screen.show_message.call_args)) == (typed_on == ONE)

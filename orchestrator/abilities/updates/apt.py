@@ -63,10 +63,11 @@ async def download_updates(remote: NodeScriptRunner, node: str, show: ShowPercen
     _output(await _call_with_progress(remote, node, ("download_updates",), show), node, "download the updates")
 
 
-async def install_updates(remote: NodeScriptRunner, updates: NodeUpdates, show: ShowPercent) -> bool:
-    """Install the updates, and return whether the node needs a reboot now. Raises RefusedError and StepFailedError."""
+async def install_updates(remote: NodeScriptRunner, updates: NodeUpdates, show: ShowPercent, guard: str = "") -> bool:
+    """Install the updates, and return whether the node needs a reboot now. `guard`: shell text that can prevent the
+    installation. Raises RefusedError and StepFailedError."""
     node, call = updates.node, ("install_updates", "reboot" if updates.needs_reboot else "")
-    _output(await _call_with_progress(remote, node, call, show), node, "install the updates")
+    _output(await _call_with_progress(remote, node, call, show, guard), node, "install the updates")
     marked = output_of(await call_node(remote.transport, node, SCRIPT, ("is_reboot_marked",))) is not None
     return marked or updates.needs_reboot or await _boots_another_kernel(remote, node)
 
@@ -75,7 +76,9 @@ async def _boots_another_kernel(remote: NodeScriptRunner, node: str) -> bool:
     return any(one.release != one.running for one in await fetch_next_kernels(remote, (node,)))
 
 
-async def _call_with_progress(remote: NodeScriptRunner, node: str, call: tuple[str, ...], show: ShowPercent) -> Outcome:
+async def _call_with_progress(
+    remote: NodeScriptRunner, node: str, call: tuple[str, ...], show: ShowPercent, guard: str = ""
+) -> Outcome:
     async def follow() -> None:
         while True:
             await anyio.sleep(PROGRESS_SECONDS)  # apt writes its progress to a file, which announces nothing
@@ -86,7 +89,7 @@ async def _call_with_progress(remote: NodeScriptRunner, node: str, call: tuple[s
     async with anyio.create_task_group() as group:
         group.start_soon(follow)
         effect = CommandEffect.IDEMPOTENT
-        outcome = await call_node(remote.transport, node, SCRIPT, call, effect=effect, limit=WORK_SECONDS)
+        outcome = await call_node(remote.transport, node, f"{SCRIPT}\n{guard}", call, effect=effect, limit=WORK_SECONDS)
         group.cancel_scope.cancel()
     return outcome
 

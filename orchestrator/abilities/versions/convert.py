@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import re
 
+from attrs import evolve
+
 from orchestrator.abilities.recovery.freeze import NodeShell
 from orchestrator.abilities.versions.files import volume_of_disk
 from orchestrator.abilities.versions.reports import SCRIPT
 from orchestrator.abilities.versions.take import node_shell
 from orchestrator.config import Config
 from orchestrator.config.validate_versions import versioned_resource
+from orchestrator.run.rolling_job import NodeWork, Work, WorkOnNode
 from orchestrator.transport import Transport
 from states.abilities.versions.layout import BackingVolume
+from states.machines.rolling import Rolling
 
 VOLUME_LINE = re.compile(r"^ *(\S+)\|(\d+)[.\d]*\|(\d+)[.\d]*\|(\S*)$", re.MULTILINE)
 
@@ -37,19 +41,24 @@ def parse_backing_volume(node: str, disk: str, said: str) -> BackingVolume:
     return BackingVolume(node, disk, name, int(kib), int(free), pool, pool_kib, lvm, "has thin_check" in said)
 
 
-async def give_pool(transport: Transport, volume: BackingVolume) -> None:
-    """Put a thick volume into a thin pool, and extend the pool to its wanted size. DRBD has to be down on that node if
-    the volume is thick. Raises StepFailedError.
+def conversion_work(volume: BackingVolume) -> NodeWork:
+    """Return the work that puts a thick volume into a thin pool, and extends the pool to its wanted size.
 
-    A converted volume fills its pool, but has all its chunks. So it needs no room before the pool is extended."""
-    shell, layout = node_shell(transport, volume.node), volume.wanted_pool
-    if not volume.pool:
-        await shell.call(
-            "make its volume thin",
-            "make_thin",
-            volume.name,
-            str(layout.chunk_kib),
-            str(layout.metadata_kib),
-            limit=3600,
-        )
-    await shell.call("extend its pool", "extend_pool", volume.name, str(layout.data_kib))
+    A converted volume fills its pool, but has all its chunks. So it can serve before the pool is extended."""
+    layout = volume.wanted_pool
+
+    async def call(on: WorkOnNode, what: str, *words: object, limit: float) -> bool:
+        shell = node_shell(on.remote.transport, volume.node)
+        await evolve(shell, script=f"{shell.script}\n{on.guard}").call(what, *map(str, words), limit=limit)
+        return False
+
+    async def make_thin(on: WorkOnNode) -> bool:
+        sizes = layout.chunk_kib, layout.metadata_kib
+        return await call(on, "make its volume thin", "make_thin", volume.name, *sizes, limit=3600)
+
+    async def extend_pool(on: WorkOnNode) -> bool:
+        return await call(on, "extend its pool", "extend_pool", volume.name, layout.data_kib, limit=180)
+
+    steps: dict[Rolling, Work] = {} if volume.pool else {Rolling.THICK_VOLUME: make_thin}
+    steps[Rolling.SMALL_POOL] = extend_pool
+    return NodeWork(volume.node, steps, needs_stop=not volume.pool, starts_after_failure=True)

@@ -133,7 +133,7 @@ KEPT_CHARACTERS = 200
 MAX_LINE_CHARACTERS = 4096
 """Characters of a line of DRBD that are parsed later. Real ones have some 200."""
 PROBE = "probe"
-NEEDS_LOOK_KINDS = ("units", "mounts", "locks", "fence", "on-node", "events-ended", PROBE)
+NEEDS_LOOK_KINDS = ("units", "mounts", "locks", "fence", "on-node", "job", "events-ended", PROBE)
 
 
 ADDRESS_DELETED, ADDRESS_ADDED = "address-deleted", "address-added"

@@ -8,6 +8,7 @@ sweep() { sweep_records; sweep_kernel; } # after `load_now`
 sweep_records() { # our own files
 	lease_now; [ "$lease" = "$lease_was" ] || { lease_was=$lease; told lease "$lease"; }
 	mark_now; [ "$mark" = "$mark_was" ] || { mark_was=$mark; told maintenance "$mark"; }
+	[ ! -r $JOB_FILE ] || { job_now; [ "$job" = "$job_was" ] || { job_was=$job; told job "$job"; }; }
 	[ ! -d /etc/orchestrate/node ] || { own_now; [ "$own" = "$own_was" ] || { own_was=$own; told on-node "$own"; }; }
 	[ -n "$services$places" ] || return 0
 	fence_now; [ "$fence" = "$fence_was" ] || { fence_was=$fence; told fence "$fence"; }
@@ -32,7 +33,7 @@ claim() { # HOLDER OVER TRIES: into $verdict what to do about the follower that 
 	fi # between the two a sign of life is overdue: it comes, or the lock runs out
 }
 
-forget() { own_was=. lease_was=. mark_was=. drbd_was=. units_was=. mounts_was=. locks_was=. fence_was=. told_beat=-1000 counted=-1000 open=-; }
+forget() { job_was=. own_was=. lease_was=. mark_was=. drbd_was=. units_was=. mounts_was=. locks_was=. fence_was=. told_beat=-1000 counted=-1000 open=-; }
 
 own_now() { # into $own: the supervisor that leads, whether this node runs one, its rehearsal, and which node is shutting down
 	watcher_now
@@ -58,6 +59,14 @@ lease_now() { # into $lease: HOLDER EPOCH of the acting lease (lease.sh writes i
 	[ "$leased" = "$boot_id" ] || until=20 # a reboot of the node does not end a lease at once
 	[ "${until:-0}" -gt "${uptime%.*}" ] || held=-
 	lease="${held:--} ${epoch:-0}"
+}
+
+job_now() { # into $job: the number of the job's record, and the progress while its command gives signs of life
+	local until percent
+	read -r job _ <$JOB_FILE
+	[ -r $JOB_ALIVE_FILE ] && read -r _ _ until percent <$JOB_ALIVE_FILE || return 0
+	case $until in '' | *[!0-9]*) return 0 ;; esac
+	[ "$until" -le "${uptime%.*}" ] || job="$job $percent"
 }
 
 mark_now() { # into $mark: the first line of the maintenance mark; "down" if only an `orchestrate down` stands; "" without

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from attrs import field, frozen
 
 from states.model.goal import Refused
+from states.model.job import Job
 
 NEED_A_REBOOT = frozenset({"libc6", "systemd", "dbus", "intel-microcode", "amd64-microcode", "drbd-dkms"})
 """A kernel needs no entry, because the node tells which one it boots next."""
@@ -39,11 +40,14 @@ class NodeUpdates:
         return self.new.get(package) or self.installed.get(package, "")
 
 
-def nodes_to_update(found: Sequence[NodeUpdates], serving: Collection[str], *, reboot: bool) -> list[NodeUpdates]:
+def nodes_to_update(
+    found: Sequence[NodeUpdates], serving: Collection[str], *, reboot: bool, resumed: Job | None = None
+) -> list[NodeUpdates]:
     """Return the nodes that need an update or a reboot. Serving nodes come last, so that clients move only once.
-    `reboot`: every node is to be rebooted."""
-    due = (one for one in found if one.new or one.reboot_due or reboot)
-    return sorted(due, key=lambda one: one.node in serving)
+    `reboot`: every node is to be rebooted. `resumed`: an interrupted update, whose node comes first."""
+    begun, done = (resumed.node, resumed.nodes_done) if resumed is not None else ("", ())
+    due = (one for one in found if one.new or one.reboot_due or one.node == begun or (reboot and one.node not in done))
+    return sorted(due, key=lambda one: (one.node != begun, one.node in serving))
 
 
 def refuse_updates(found: Sequence[NodeUpdates], clustered: Collection[str]) -> Refused | None:

@@ -2,6 +2,7 @@
 
 from unittest import mock
 
+import anyio
 import pytest
 
 from orchestrator.cli import move_addresses, shares_before_move, up_down
@@ -26,7 +27,7 @@ def refuse_on(monkeypatch, *nodes):
 def test_an_update_or_a_restart_leaves_the_node_running_on_which_alone_a_share_opens(config, monkeypatch):
     refuse_on(monkeypatch, OTHER)
     with pytest.raises(RefusedError, match=f"refuses every client on {OTHER}"):
-        up_down.stop_node(config, ONE, seen(config), None, None)
+        anyio.run(up_down.node_stopper(config, None, None).stop, ONE, seen(config))
 
 
 @pytest.mark.parametrize(("emptied", "moved"), [(ONE, NO_MOVE), ("", AddressMove(OTHER, (B,)))], ids=["from", "back"])

@@ -106,7 +106,7 @@ def test_a_warning_stands_and_no_take_over_is_promised_until_the_advised_move_ba
 def test_an_update_does_not_send_the_clients_back_and_down_warns(config):
     facts = seen(config, ((), (A, B)), (TAKEN_AWAY, TAKEN_AWAY))
     with pytest.raises(RefusedError, match="orchestrate move --back"):
-        up_down.stop_node(config, OTHER, facts, None, None)
+        anyio.run(up_down.node_stopper(config, None, None).stop, OTHER, facts)
     assert f"did not reach {ONE}" in up_down._why_stop_ends_serving(config, facts, OTHER)
 
 

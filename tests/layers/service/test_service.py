@@ -5,11 +5,11 @@ from __future__ import annotations
 import json
 import subprocess
 
+import anyio
 import pytest
 from attrs import evolve
 
 from fixtures.situations import NAMES
-from orchestrator.cli import up_down
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.layers.expected_volume_and_service import ExpectedService
@@ -18,6 +18,8 @@ from orchestrator.layers.service.parse import service_layer_state
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.steps import step_shell_command
 from orchestrator.run.progress_listener import SilentProgressListener
+from orchestrator.run.run_outcome import RunOutcome
+from orchestrator.run.stop_node import NodeStopper
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.plan import RepairPolicies
@@ -249,22 +251,22 @@ def test_whoever_is_to_be_switched_off_is_asked_for_all_that_it_serves(tmp_path)
     assert said == f"fence_lost {ONE} r1 192.0.2.50", "clients of the other service may still reach it"
 
 
-def test_a_node_that_cannot_hand_its_service_over_goes_on_serving(tmp_path, monkeypatch):
+def test_a_node_that_cannot_hand_its_service_over_goes_on_serving(tmp_path):
     """`down --node` and `restart --rolling` have it moved first."""
     asked = []
 
-    def go(config, goal, journal, screen):
+    async def go(goal):
         asked.append(goal.resources[0].to)
         if asked == [OTHER]:
             raise RefusedError(
                 Refused("step-failed", "start the service's units", "exit 1", "read its log", RefusalKind.FAILED)
             )
-        return GoalReached(), seen, 0
+        return RunOutcome(GoalReached(), seen, 0)
 
     _, seen = served_by(tmp_path, ONE)
-    monkeypatch.setattr(up_down, "run_to_goal", go)
+    stopper = NodeStopper(loaded(tmp_path, SERVICE), SilentProgressListener(), go, None)
     with pytest.raises(RefusedError):
-        up_down._move_clients_off_node(loaded(tmp_path, SERVICE), ONE, seen, None, SilentProgressListener())
+        anyio.run(stopper.move_clients_off, ONE, seen)
     assert asked == [OTHER, ONE]
 
 
