@@ -479,7 +479,7 @@ class _StackPlanner:
             served = (
                 one for node in self.facts.nodes for one in node.layers if one.notes and one.kind in ("mount", "units")
             )
-            return tuple(f"{what}. For the remedy: orchestrate check" for one in served for what, _ in one.notes)
+            return tuple(f"{what}; {advice}" for one in served for what, advice in one.notes)
         return tuple(filter(None, (self.stack.arbiter.words.both_serve_warning, unclustered_samba_warning(self.stack))))
 
     def _describe_what_blocks_layer(self, placed: PlacedLayer, node: str) -> str:

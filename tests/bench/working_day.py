@@ -130,6 +130,9 @@ class Desk:
     def list_twice(self) -> tuple[Cost, Cost]:
         top = f"{self.server.folder}/{self.folder}"
         self.pair.lab.run(self.node, f"python3 - {top}", stdin=MAKE_TREE, check=True, timeout=900)
+        if len(self.server.addresses) == 1:  # ext4's journal keeps its blocks in memory until a freeze
+            freeze = f'mount=$(stat -c %m {top}) && fsfreeze -f "$mount" && fsfreeze -u "$mount"'
+            self.pair.lab.run(self.node, freeze, check=True, timeout=300)
         self.pair.lab.run(self.node, "flock -s /srv/files sysctl vm.drop_caches=3", check=True)
         return self.type("recurse", "ls tree"), self.type("recurse", "ls tree")
 

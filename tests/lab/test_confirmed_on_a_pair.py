@@ -88,8 +88,6 @@ def test_each_level_keeps_what_it_confirms(tmp_path, layout):
         lab.up()
         until(lambda: type_here(pair, "orchestrate up").code == 0, "`up` succeeds")
         day.choose_names_later(pair)
-        options = pair.sh(serving_node(pair), "findmnt -no OPTIONS /srv/files")
-        assert ("commit=1" in options, "sync" in options) == (True, False), options
         lab.limit(30)
         assert measured(pair)["large"]["limit"] == "link"
         lab.limit(None)

@@ -95,6 +95,8 @@ def choose_names_later(pair: Cluster) -> None:
     pair.at.write_text(pair.at.read_text().replace("[samba]\n", f"[samba]\n{NAMES_LATER}\n"))
     if "orchestrate move files" in type_and_succeed(pair, "orchestrate up --apply-config"):
         type_and_succeed(pair, "orchestrate move files")
+    options = "".join(pair.both("findmnt -no OPTIONS /srv/files").values())
+    assert ("commit=1" in options, "sync" in options) == (True, False), options
 
 
 def smbclient(pair: Cluster, server: Server, commands: list[str]) -> str:
