@@ -11,7 +11,8 @@ from states.abilities.speed.limits import FASTER_DISKS, NAMES_LATER, SLOW_FLUSH_
 
 @frozen
 class Flushes:
-    """About how many flushes one SMB client waits for, as `tests.bench.working_day` counts them."""
+    """About how many flushes one SMB client waits for, a little below the counts of `tests.bench.working_day`, because
+    some flushes pass while the client prepares its next request."""
 
     per_small_file: float
     per_mib: float
