@@ -11,6 +11,7 @@ from attrs import define
 
 from orchestrator.layers.expected_volume_and_service import ExpectedService
 from orchestrator.layers.service.parse import service_layer_fact
+from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.text.output_sections import OutputSections
 from tests.layers.service.scripts_support import SCRIPT, run
 
@@ -40,7 +41,7 @@ class Node:
             "$D; }\n"
             "logger() { :; }; is_stranger() { :; }\n"
         )
-        script = f"{SCRIPT}\n{before}{'attach || exit 9' if mounted else ''}\n{words}\nexit 0"
+        script = f"{strip_shell_comments(SCRIPT)}\n{before}{'attach || exit 9' if mounted else ''}\n{words}\nexit 0"
         return run("unshare", "-m", "-p", "-f", "--kill-child", "--mount-proc", "sh", "-c", script)
 
     def layer(self, kind, words, **how):
