@@ -43,7 +43,16 @@ WITHOUT_LOCALS = r"node/lease|/rehearsal/|rhcs/fence"
 CHANGE_A_NODE = [name for name in FILES if not re.search(rf"{ONLY_READ}|{WITHOUT_LOCALS}|/handler[/.]|/round", name)]
 """A new script is among these. The handlers have a stricter test."""
 SET_BY_PYTHON = {"token", "patience", "views", "pool_limit", "text", "timer", "names", "lease_seconds", "grace_seconds"}
-SET_BY_PYTHON |= {"tied", "voter", "shares_file_system", "unit_path", "run_folder", "replaced"}
+SET_BY_PYTHON |= {
+    "tied",
+    "voter",
+    "shares_file_system",
+    "unit_path",
+    "run_folder",
+    "replaced",
+    "most_files",
+    "other_node",
+}
 SET_BY_PYTHON |= {name.lower() for name in take.FILES}
 FUNCTION = re.compile(r"^(\w+)\(\) \{(.*; \}$|(?s:.*?)^\})", re.MULTILINE)
 

@@ -7,7 +7,7 @@ import pytest
 from orchestrator.text.read_shell_scripts import read_scripts
 
 STAND_INS = """
-node=a other_node=b most_files=5000 mounts=("$PWD/top") RUN=$PWD RUNTIME_DIRECTORY=$PWD SLABS=$PWD GFS2=$PWD/gfs2 MOUNTS=$PWD/mounts
+node=a other_node=b most_files=5000 mounts=$PWD/top RUN=$PWD RUNTIME_DIRECTORY=$PWD SLABS=$PWD GFS2=$PWD/gfs2 MOUNTS=$PWD/mounts
 mkdir -p top gfs2/one/device dlm_lkb dlm_rsb gfs2_inode 'gfs2_glock(aspace)'
 echo "device $PWD/top gfs2 rw 0 0" >mounts; echo 0 >gfs2/one/device/ro; echo 2000000 >gfs2/one/device/size
 files=0 shared=0 only_theirs=0 deleted=0 versions=0 rgrps=0

@@ -50,9 +50,9 @@ def most_cached_files(config: Config) -> int:
 def program_text(config: Config, node: str) -> str:
     """Return the unit's program for one node, with its settings."""
     other = next((name for name in config.storage_nodes if name != node), "")
-    mounts = shlex.join(one.mount for one in config.filesystem.values())
+    mounts = shlex.quote(" ".join(one.mount for one in config.filesystem.values()))
     settings = f"node={shlex.quote(node)} other_node={shlex.quote(other)} most_files={most_cached_files(config)}"
-    return f"{settings} mounts=({mounts})\n{read_scripts('abilities/gfs2_cache/on_node.sh')}\nwatch_locks\n"
+    return f"{settings} mounts={mounts}\n{read_scripts('abilities/gfs2_cache/on_node.sh')}\nwatch_locks\n"
 
 
 async def install_cache_limit(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:

@@ -17,8 +17,9 @@ count() { local number=0; [ ! -r "$SLABS/$2/objects" ] || read -r number _ <"$SL
 
 # Into $locks, $own (those of this node's files), $foreign, and $steps of the search if the other node were lost now.
 # Both differences can only be too low: versions have inodes without locks, and DLM's directory has resources without locks.
-measure() {
+measure() { # also into $forecast and $permanent, the foreign locks that no drop ends
 	local resources inodes inode_locks searched
+	locks=0
 	count locks dlm_lkb; count resources dlm_rsb; count inodes gfs2_inode; count inode_locks 'gfs2_glock(aspace)'
 	own=$((inodes + inode_locks))
 	foreign=$((locks - (own < resources ? own : resources)))
@@ -39,11 +40,11 @@ measure_exactly() { # each processor keeps free objects, which count as used
 is_slow() { [ "$steps" -gt $((2 * most_files * most_files)) ]; } # as if both nodes had only the same $most_files files
 is_uncountable() { [ "$locks" -gt $((2 * most_files)) ] && [ $((own - locks)) -gt "$most_files" ]; } # the files of versions hide foreign locks
 
-find_mounted() { # into $mounted
+find_mounted() { # into $mounted. A mount's path has no blanks
 	local where type mount
-	mounted=()
+	mounted=''
 	while read -r _ where type _; do
-		for mount in "${mounts[@]}"; do [ "$type $where" != "gfs2 $mount" ] || mounted+=("$mount"); done
+		for mount in $mounts; do [ "$type $where" != "gfs2 $mount" ] || mounted="$mounted$mount "; done
 	done <"$MOUNTS"
 }
 
@@ -54,14 +55,19 @@ is_frozen() {
 
 # To drop a deleted file, the kernel has to write. It would wait for the thaw, with a lock that the thaw needs.
 # So each freeze takes a lock on its own node. freeze.sh also locks the top folder, and GFS2 makes that hold on both nodes.
-unless_frozen() ( # COMMAND...
+unless_frozen() { (run_with_locks "$@"); } # COMMAND...
+run_with_locks() { # COMMAND...: in a shell of its own, whose end frees the locks
+	local mount fd=10
 	trap 'rm -f "$RUNTIME_DIRECTORY/busy"' EXIT
 	: >"$RUNTIME_DIRECTORY/busy" # an unmount waits for it
 	mkdir -p "$RUN" && exec 8>>"$RUN/freeze.lock" && flock --shared --nonblock 8 || exit
 	find_mounted
-	for mount in "${mounted[@]}"; do exec {folder}<"$mount" && flock --shared --nonblock "$folder" || exit; done
+	for mount in $mounted; do
+		fd=$((fd + 10)) # bash itself takes the numbers from 10 on
+		eval "exec $fd"'<"$mount"' && flock --shared --nonblock "$fd" || exit
+	done
 	! is_frozen && "$@"
-)
+}
 
 drop_caches() { echo "$1" >/proc/sys/vm/drop_caches; } # 2: the files of which no content is cached. 3: all files
 
@@ -76,26 +82,26 @@ request_path() { if [ -d "$1/.orchestrate" ]; then request=$1/.orchestrate/$REQU
 answer_requests() { # deleting the file is the answer
 	local mount request
 	find_mounted
-	for mount in "${mounted[@]}"; do
+	for mount in $mounted; do
 		request_path "$mount" "$other_node"
 		[ -e "$request" ] && drop_own_files && unless_frozen rm -f "$request" && echo "emptied the caches, because $other_node has asked for that"
 	done
 }
 
 count_resource_groups() { # into $groups. `up` makes them of 256 MiB, and of 2 GiB from 1 TiB on. Versions are read-only
-	local file sectors
+	local file sectors read_only
 	groups=0
 	for file in "$GFS2"/*/device/size; do
-		[ -r "$file" ] && [ "$(<"${file%size}ro")" = 0 ] && read -r sectors <"$file" || continue
+		[ -r "$file" ] && read -r read_only <"${file%size}ro" && [ "$read_only" = 0 ] && read -r sectors <"$file" || continue
 		groups=$((groups + (sectors >> (sectors >> 31 ? 22 : 19))))
 	done
 }
 
 # A node with few files does not answer. What stays are the locks of resource groups, which only an unmount ends.
-ask_other_node() {
-	local request groups deadline=$((SECONDS + ANSWER_SECONDS))
+ask_other_node() { # into $permanent
+	local request groups deadline="$((SECONDS + ANSWER_SECONDS))"
 	find_mounted
-	[ ${#mounted[@]} -gt 0 ] && request_path "${mounted[0]}" "$node" || return
+	[ -n "$mounted" ] && request_path "${mounted%% *}" "$node" || return
 	[ -e "$request" ] || unless_frozen dd if=/dev/null of="$request" conv=excl status=none || return # follows no link
 	while [ -e "$request" ] && [ $SECONDS -lt $deadline ]; do
 		pause 0.5
@@ -116,7 +122,7 @@ shorten_recovery() { # fails if a take-over stays slow
 	! is_slow
 }
 
-keep_limit() {
+keep_limit() { # after a failure it rests: into $rest_seconds and $rests_until
 	[ "$own" -le $((most_files / 10)) ] || answer_requests
 	is_slow || is_uncountable || { rest_seconds=$POLL_SECONDS; return; }
 	if [ $SECONDS -lt "$rests_until" ] || is_frozen || shorten_recovery; then return; fi
