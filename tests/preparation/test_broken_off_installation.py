@@ -35,6 +35,7 @@ rm -f /usr/sbin/policy-rc.d /etc/apt/sources.list.d/*
 STEPS = look.SCRIPT + "\n" + read_scripts("abilities/preparation/steps.sh")
 
 
+@pytest.mark.timeout(1800)  # on a fresh machine it builds the image, beside the other tests
 @pytest.mark.parametrize("cut_in", ["postinst", "preinst"])
 def test_the_next_up_finishes_it_and_starts_no_new_daemon(tmp_path, monkeypatch, cut_in):
     text = (Path(__file__).parents[2] / "README.md").read_text().split("```toml")[1].split("```")[0]

@@ -25,6 +25,7 @@ for deb in *.deb; do
 done >Packages
 echo 'deb [trusted=yes] file:/srv/debs ./' >/etc/apt/sources.list
 """
+pytestmark = pytest.mark.timeout(1800)  # on a fresh machine it builds the image, beside the other tests
 
 
 @pytest.fixture
