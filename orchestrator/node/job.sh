@@ -27,9 +27,9 @@ mark_job_alive() { # HOLDER SECONDS PERCENT
 start_ticks() { set -- ${1##*) }; shift 19; ticks=$1; } # STAT: of /proc/PID/stat. Its field 22, into $ticks
 
 begin_job_work() { # HOLDER MINOR...: ends this shell unless the job is still the holder's, and these devices are down
-	local stat ticks boot minor sectors
-	read -r stat </proc/$$/stat && start_ticks "$stat" && read -r boot </proc/sys/kernel/random/boot_id || exit
-	mkdir -p "$RUN" && printf '%s %s %s\n' "$boot" "$$" "$ticks" >$JOB_WORK_FILE || exit
+	local stat ticks minor sectors
+	read -r stat </proc/$$/stat && start_ticks "$stat" || exit
+	mkdir -p "$RUN" && printf '%s %s\n' "$$" "$ticks" >$JOB_WORK_FILE || exit
 	read_job
 	[ "$job_holder" = "$1" ] || { printf 'another command has ended this job\n' >&2; exit 75; }
 	shift

@@ -1,9 +1,8 @@
 # The record of a long job, and whether that job runs. Reads only, and starts no process.
 job_works() { # a program of the job runs here. It goes on when its command is interrupted
-	local boot now pid start stat
-	[ -r $JOB_WORK_FILE ] && read -r boot pid start <$JOB_WORK_FILE && read -r now </proc/sys/kernel/random/boot_id || return
-	[ "$boot" = "$now" ] && [ -r "/proc/$pid/stat" ] && read -r stat <"/proc/$pid/stat" || return
-	case " ${stat##*) } " in *" $start "*) ;; *) return 1 ;; esac # another process may have got that number
+	local pid start stat
+	[ -r $JOB_WORK_FILE ] && read -r pid start <$JOB_WORK_FILE && [ -d "/proc/$pid" ] && read -r stat <"/proc/$pid/stat" || return
+	case ${stat##*)} in *" $start "*) ;; *) return 1 ;; esac # another process may have got that number
 }
 
 look_job() {

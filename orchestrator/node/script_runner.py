@@ -49,7 +49,7 @@ from orchestrator.node.lease import (
 )
 from orchestrator.node.steps import CALLS, step_shell_command, step_timeout_seconds, store_upload_command
 from orchestrator.node.steps import SCRIPT as ACT_SCRIPT
-from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.node.strip_comments import shorten_script, strip_shell_comments
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -135,7 +135,7 @@ class NodeScriptRunner:
         self._expected = {name: self._build_expected_resources(name) for name in config.node_names}
         self._stacks = {name: expected_stack(config, name) for name in config.node_names}
         self._installations = {name: ExpectedInstallation(config, name) for name in config.node_names}
-        looks, acts = (tuple(map(strip_shell_comments, scripts)) for scripts in _probe_and_action_scripts(config))
+        looks, acts = (tuple(map(shorten_script, scripts)) for scripts in _probe_and_action_scripts(config))
         self._calls: dict[tuple[str, bool, bool], str] = {}
         self._look_script, self._script = "\n".join(looks), "\n".join((*looks, *acts, f"lease_who={shlex.quote(who)}"))
 

@@ -15,3 +15,9 @@ BEHIND_CODE = re.compile(r"""^((?:[^'"#\n]|(?<=[${])#|'[^'\n]*'|"[^"\n]*")*) # .
 def strip_shell_comments(script: str) -> str:
     """The same functions. Only for our own scripts: a test holds that no line of theirs merely looks like a comment."""
     return BEHIND_CODE.sub(r"\1", WHOLE_LINE.sub("", script))
+
+
+@cache
+def shorten_script(script: str) -> str:
+    """The same without empty lines, too. Not for a file that is installed, which would then differ from the node's."""
+    return re.sub(r"\n\n+", "\n", strip_shell_comments(script))

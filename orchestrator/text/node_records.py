@@ -23,7 +23,7 @@ RECORD_PATHS = {
     "TAKEN_DOWN_FILE": f"{STATE}/taken-down",  # from `down` until `up`
     "JOB_FILE": f"{STATE}/job",  # NUMBER HOLDER JSON of the last long job, with "-" as the holder after its end
     "JOB_ALIVE_FILE": f"{RUN}/job-alive",  # HOLDER BOOT_ID UNTIL PERCENT; renewed by the job's command
-    "JOB_WORK_FILE": f"{RUN}/job-work",  # BOOT_ID PID START of the job's last shell here; counts while that runs
+    "JOB_WORK_FILE": f"{RUN}/job-work",  # PID START of the job's last shell here; counts while that runs
     "STEP_FAILED_FILE": f"{RUN}/step-failed",  # .STEP: JSON with what was said; until that step succeeds
     # who may go on alone
     "TICKET_FILE": f"{RUN}/ticket",  # .RESOURCE; until this copy may lack a confirmed write

@@ -14,12 +14,15 @@ from states.machines.all_tables import MACHINES
 from states.model.state_enums import Direction, TransitionTrigger
 from states.model.state_table import Row
 
+NEVER_SHOWN = ("alone", "rolling")
+"""No part of the page's picture is in one of their states."""
+
 
 @cache
 def state_diagrams_json() -> bytes:
-    """Every machine, by the name of its states' kind."""
+    """The machines, by the name of its states' kind."""
     return json.dumps(
-        {name: lay_out_state_diagram(table) for name, table in MACHINES.items() if name != "alone"},
+        {name: lay_out_state_diagram(table) for name, table in MACHINES.items() if name not in NEVER_SHOWN},
         separators=(",", ":"),
     ).encode()
 

@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator.layers.profiles import RHCS_PROFILE, SERVICE_PROFILE
 from orchestrator.node import look, steps
-from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.node.strip_comments import shorten_script
 from orchestrator.text.read_shell_scripts import PACKAGE
 
 OF_A_SERVICE = (look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts)
@@ -28,8 +28,8 @@ def parsed(script):
 
 @pytest.mark.parametrize("script", SCRIPTS, ids=range(len(SCRIPTS)))
 def test_only_comments_are_left_out(script):
-    assert parsed(strip_shell_comments(script)) == parsed(script)
+    assert parsed(shorten_script(script)) == parsed(script)
 
 
 def test_the_longest_script_leaves_room_for_its_steps():
-    assert sum(len(strip_shell_comments(script).encode()) for script in OF_A_SERVICE) < MOST_BYTES
+    assert sum(len(shorten_script(script).encode()) for script in OF_A_SERVICE) < MOST_BYTES

@@ -41,8 +41,10 @@ class Node:
             "$D; }\n"
             "logger() { :; }; is_stranger() { :; }\n"
         )
-        script = f"{strip_shell_comments(SCRIPT)}\n{before}{'attach || exit 9' if mounted else ''}\n{words}\nexit 0"
-        return run("unshare", "-m", "-p", "-f", "--kill-child", "--mount-proc", "sh", "-c", script)
+        script = f"{SCRIPT}\n{before}{'attach || exit 9' if mounted else ''}\n{words}\nexit 0"
+        return run(
+            "unshare", "-m", "-p", "-f", "--kill-child", "--mount-proc", "sh", "-c", strip_shell_comments(script)
+        )
 
     def layer(self, kind, words, **how):
         one = ExpectedService("x", self.minor, "", self.where, "", "", ())
