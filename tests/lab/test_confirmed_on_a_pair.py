@@ -1,6 +1,7 @@
 """Both nodes lose their power right after Samba has confirmed a change. It has to be in the pool of the other node.
 
-The same pair shows what its owner is told about its speed, and that a restore shares its flushes.
+The same pair shows what its owner is told about its speed, and that a restore shares its flushes. Run it alone: beside
+other work, the nodes' processors are rightly named as the limit.
 """
 
 import json
@@ -89,6 +90,7 @@ def test_each_level_keeps_what_it_confirms(tmp_path, layout):
         until(lambda: type_here(pair, "orchestrate up").code == 0, "`up` succeeds")
         day.choose_names_later(pair)
         lab.limit(30)
-        assert measured(pair)["large"]["limit"] == "link"
+        over_slow_link = measured(pair)["large"]
         lab.limit(None)
         assert other_pool_after_power_cut(pair, layout, WRITE_TO_OPEN_FILE) == ["new", "200000"]
+        assert over_slow_link["limit"] == "link", over_slow_link
