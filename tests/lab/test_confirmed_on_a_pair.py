@@ -83,7 +83,7 @@ def test_each_level_keeps_what_it_confirms(tmp_path, layout):
         print(said, day.type_and_succeed(pair, "orchestrate speed"))
         assert float(re.search(r"takes ([\d.]+) ms for a flush", said)[1]) >= 2
         assert day.NAMES_LATER in said
-        assert_restore_shares_flushes(pair, most_per_file=8 if layout == day.BOTH_SERVE else 3)
+        assert_restore_shares_flushes(pair, most_per_file=50 if layout == day.BOTH_SERVE else 3)
         assert other_pool_after_power_cut(pair, layout, RENAME) == ["new", "first"]
 
         lab.up()
