@@ -66,7 +66,7 @@ def test_the_limit_leaves_few_locks_to_recover(tmp_path):
         print(f"reads: {first}, then {second}")
         assert second <= first / 10
 
-        lab.run(N1, "sh", stdin=f"{FREEZE}freeze 600 /srv/share0", check=True)
+        lab.run(N1, "sh >/dev/null 2>&1", stdin=f"{FREEZE}freeze 600 /srv/share0", check=True)
         assert lab.run(N2, "flock --shared --nonblock /srv/share0 true").returncode == 1
         lab.run(N2, READ_FILES, timeout=600, check=True)
         assert count(pair, N2, "gfs2_inode") >= FILES, "nothing is dropped during a freeze"
