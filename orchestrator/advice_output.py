@@ -24,6 +24,7 @@ COMMANDS_WITH_CONFIG = (
     "fence",
     "recover-splitbrain",
     "verify",
+    "speed",
     "backup",
     "backups",
     "versions",

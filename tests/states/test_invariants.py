@@ -554,6 +554,7 @@ def test_every_rule_is_asked_about_here() -> None:
     }
     elsewhere |= {"wipe-unused-only", "same-sector-size"}  # tests/sim/test_as_found.py
     elsewhere.add("new-disk-new-metadata")  # tests/states/test_doubted_disks.py
+    elsewhere.add("stopped-for-work")  # tests/jobs/test_rolling_table.py
     elsewhere.add("primary-first")  # tests/recovery/test_three_copies.py
     elsewhere |= {rule.name for rule in ticket_rules.RULES}  # tests/states/test_on_nodes.py
     elsewhere |= {rule.name for rule in witness_rules.RULES}  # tests/witness/test_decisions.py
