@@ -6,7 +6,7 @@ from orchestrator.config.sections import floating_ip_of_resource
 from orchestrator.drbd.step_call import OutgoingStep, StepCall, pair_call
 from states.arbiters import steps as kinds
 from states.arbiters.quorum.steps import TIE, UNTIE
-from states.arbiters.quorum.voting import has_quorum_and_peer_io_fails
+from states.model.quorum import has_quorum_and_peer_io_fails
 from states.model.state_enums import Role
 
 

@@ -38,10 +38,10 @@ from orchestrator.node.lease import describe_this_run, own_boot_id
 from orchestrator.node.records import drill_to_json
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.render.progress_screen import ProgressScreen
-from states.abilities.drill.facts import DrillRecord, DrillResult
 from states.abilities.drill.plan import DrillPlan, describe_pair, plan_drill, refuse_drill, steps_after_unfinished_drill
 from states.abilities.history.records import Deed, DeedKind
 from states.diagnosis.formatting import join_with_and
+from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused
 from states.model.remedy import Advice, orchestrate_command

@@ -67,10 +67,10 @@ from states.abilities.recovery.assessment import (
     goal_for_single_resource,
     is_recovery_complete,
 )
-from states.abilities.recovery.facts import Consent
 from states.abilities.recovery.rules import hung_layer_names
 from states.diagnosis import diagnose_without_evidence
 from states.machines.resource import worst_pair
+from states.model.consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, GoalReached, RunLedger
 from states.model.layer_names import plain_name

@@ -38,7 +38,6 @@ from states.arbiters.agents import AGENTS
 from states.arbiters.arbiter import Arbiter
 from states.arbiters.by_hand import BY_HAND, NO_ARBITER
 from states.arbiters.quorum.arbiter import QUORUM
-from states.arbiters.quorum.voting import IO_ERROR
 from states.arbiters.witness.arbiter import WITNESS
 from states.model.goal import Goal, WantedResource
 from states.model.profiles import (
@@ -55,6 +54,7 @@ from states.model.profiles import (
     assign_layers_to_nodes,
     with_file_server_rows,
 )
+from states.model.quorum import IO_ERROR
 from states.model.running_config import ServiceRecord
 from states.model.sizes import WantedSizes
 from states.model.state_enums import Direction

@@ -33,7 +33,7 @@ from orchestrator.node.records import parse_node_records
 from orchestrator.node.supervisor_lock import parse_supervisor_lock
 from orchestrator.text.output_sections import OutputSections, parse_seconds
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.abilities.recovery.facts import RecoveryRecord
+from states.model.consent import RecoveryRecord
 from states.model.distributions import PACKAGES, parse_os_release
 from states.model.facts import NodeFacts, OperationClaimFact
 from states.model.fast_evolve import evolve

@@ -6,7 +6,7 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-from states.abilities.drill.facts import DrillRecord, DrillResult
+from states.model.drill_record import DrillRecord, DrillResult
 from states.model.running_config import SERVICE_PART_KINDS, RecordsOnNode, ServicePart, ServiceRecord
 
 DRILL_LINE = re.compile(

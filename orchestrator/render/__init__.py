@@ -25,14 +25,12 @@ from orchestrator.render.what_if import what_if_table
 from orchestrator.run.journal import Record, UnfinishedStep
 from orchestrator.text.wrap_text import one_sentence_per_line, wrap_to_width
 from states.abilities.drift.problems import STANDING_KINDS, drift_problems, why_takeover_is_disabled
-from states.abilities.drill.facts import DrillResult
 from states.abilities.drill.last import last_drill
 from states.abilities.installation.leadership import supervisor_status_of_nodes
 from states.abilities.rehearsal.problems import rehearsal_problems
 from states.abilities.symptoms.problems import next_step_with_symptoms
 from states.arbiters.by_hand import BY_HAND, NO_ARBITER
 from states.arbiters.quorum.messages import describe_tie_breaker_links, quorum_warnings
-from states.arbiters.quorum.voting import tie_breaker_is_primary
 from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import describe_awaited_event
@@ -50,12 +48,14 @@ from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
 from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import crash_overcount_note
+from states.model.drill_record import DrillResult
 from states.model.facts import ClusterFacts, NodeFacts, PendingFenceFact
 from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.layer_names import describe_layer, plain_label
 from states.model.per_volume_facts import facts_per_volume
 from states.model.problem import Problem, ProblemKind, Severity, worst_first
 from states.model.profiles import LayerStack, PlacedLayer
+from states.model.quorum import tie_breaker_is_primary
 from states.model.remedy import Advice
 from states.model.size_format import format_size
 from states.model.state_enums import Direction, Layer, Role

@@ -16,7 +16,7 @@ from orchestrator.advice_output import add_config_flag_to_commands
 from orchestrator.node.records import drill_to_json
 from orchestrator.render import make_console
 from orchestrator.text.sanitize import sanitize_text
-from states.abilities.drill.facts import DrillResult
+from states.model.drill_record import DrillResult
 from states.watch.cluster_health import ClusterHealth, HealthLevel
 
 LEVEL_STYLES = {

@@ -6,9 +6,9 @@ import time
 from collections.abc import Iterator, Sequence
 
 from orchestrator.render.overview import ClusterRow, count_by_level, on_one_line, worst_first
-from states.abilities.drill.facts import DrillResult
 from states.health.serving_summary import ServingState
 from states.health.take_over_readiness import TakeOver
+from states.model.drill_record import DrillResult
 from states.model.facts import ClusterFacts
 from states.watch.cluster_health import HealthLevel
 

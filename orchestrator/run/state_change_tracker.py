@@ -10,13 +10,13 @@ from enum import Enum
 import anyio
 
 from states.abilities.recovery.table import current_recovery_stage, recovery_case_for
-from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.machines.resource import HEALTHY, UNCERTAIN_STATES, classify_pair, worst_pair
 from states.machines.state_tracker import StateChanged, StateTracker
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import CAUGHT_UP_IDENTIFIERS, SERVED_ALONE_IDENTIFIERS, Identifiers
 from states.model.goal import Goal, RunLedger, RunState, WantedResource
+from states.model.quorum import is_primary_without_quorum
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Resource, Role
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair

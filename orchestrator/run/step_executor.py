@@ -13,7 +13,7 @@ from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner, StepResult
 from orchestrator.run.coalesced_node_probes import SharedLooks
 from orchestrator.run.journal import Journal
-from states.abilities.recovery.facts import Consent
+from states.model.consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, RunState, Step
 from states.planning.expected_effects import facts_after_step

@@ -13,7 +13,6 @@ from attrs import evolve
 
 from states.arbiters.agents import AGENTS
 from states.arbiters.fencing_arbiter import Failover, FencingArbiter
-from states.arbiters.quorum.voting import has_quorum_and_peer_io_fails, has_quorum_without_peer
 from states.arbiters.steps import ASK_POWER, FENCE_PEER
 from states.arbiters.witness.steps import ASK_WITNESS, SHUT_OUT
 from states.machines.layer_state import (
@@ -34,6 +33,7 @@ from states.model.goal import (
     WantedResource,
 )
 from states.model.profiles import NO_STACK
+from states.model.quorum import has_quorum_and_peer_io_fails, has_quorum_without_peer
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Role, TransitionTrigger

@@ -6,7 +6,6 @@ from collections.abc import Callable
 
 from attrs import evolve
 
-from states.arbiters.quorum.voting import IO_ERROR, is_primary_without_quorum
 from states.diagnosis.causes import (
     Cause,
     PairUnderDiagnosis,
@@ -42,6 +41,7 @@ from states.model.clients_network import advice_for_cut_off_node
 from states.model.disk_activation import advise_waiting_for_disk
 from states.model.facts import DrbdGeneration, NodeFacts
 from states.model.generation_identifiers import same_generation
+from states.model.quorum import IO_ERROR, is_primary_without_quorum
 from states.model.remedy import (
     STATUS,
     UP,

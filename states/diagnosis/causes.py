@@ -15,7 +15,6 @@ from functools import cached_property
 from attrs import evolve, frozen
 
 from states import handshake
-from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.diagnosis.formatting import describe_differing_settings
 from states.diagnosis.stall_symptoms import is_handshake_livelocked, is_inconsistent_without_resync, is_resync_paused
 from states.handshake import ConnectRefusalReason, HandshakePrediction, HandshakeVerdict
@@ -34,6 +33,7 @@ from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts
 from states.model.generation_identifiers import same_generation
 from states.model.layer_id import layer_id
+from states.model.quorum import is_primary_without_quorum
 from states.model.resource_on_node import DefinitionFact, ResourceOnNode
 from states.model.state_enums import (
     AfterSplitBrainPolicy,

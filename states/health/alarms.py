@@ -10,12 +10,6 @@ from collections.abc import Iterator
 
 from states.abilities.drift.problems import missing_safeguard_problems
 from states.abilities.recovery.assessment import SideSummary, assess_without_victim_plans
-from states.arbiters.quorum.voting import (
-    IO_ERROR,
-    has_quorum_without_peer,
-    is_primary_without_quorum,
-    tie_breaker_is_primary,
-)
 from states.diagnosis.stuck_refusals import WAY_OUT as RESOURCE_WAY_OUT
 from states.diagnosis.stuck_refusals import advice_for_pending_fence, evidence_and_advice_for_state
 from states.health.machine_health import is_at_or_beyond_goal_state
@@ -62,6 +56,12 @@ from states.model.goal import Goal, RunState, WantedResource
 from states.model.layer_names import describe_layer, plain_name
 from states.model.problem import LayerOnNode, Problem, ProblemKind
 from states.model.profiles import LayerStack, PlacedLayer, layer_spec_by_name
+from states.model.quorum import (
+    IO_ERROR,
+    has_quorum_without_peer,
+    is_primary_without_quorum,
+    tie_breaker_is_primary,
+)
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.service_checks import PartlyServingLayer, failed_check_advice

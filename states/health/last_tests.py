@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from attrs import frozen
 
-from states.abilities.drill.facts import DrillRecord
 from states.abilities.drill.last import last_drill
 from states.abilities.verify.record import last_verifies
+from states.model.drill_record import DrillRecord
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 

@@ -10,7 +10,6 @@ from enum import Enum
 
 from attrs import evolve, frozen
 
-from states.arbiters.quorum.voting import tie_breaker_is_primary
 from states.health.service_status import ServiceStatus, service_statuses, why_unseen_node_may_not_serve
 from states.health.usability import (
     Obstacle,
@@ -24,6 +23,7 @@ from states.model.clients_network import nodes_cut_off
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.profiles import FILE_SERVER_LAYERS, LayerStack
+from states.model.quorum import tie_breaker_is_primary
 from states.model.service_checks import PartlyServingLayer
 from states.model.state_enums import Resource
 

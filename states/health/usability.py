@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 
 from attrs import frozen
 
-from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.layer_names import describe_layer, plain_name
 from states.model.profiles import PlacedLayer
+from states.model.quorum import is_primary_without_quorum
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskState, Layer, Role
 

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from attrs import Factory, frozen
 
-from states.abilities.drill.facts import DrillResult
 from states.abilities.drill.last import last_drill
 from states.abilities.installation.leadership import leaders_seen
 from states.abilities.installation.problems import why_settings_differ
@@ -27,6 +26,7 @@ from states.health.unfit_disks import unfit_disk_problems
 from states.machines.addresses import unreached_node
 from states.model.clients_network import nodes_cut_off
 from states.model.connection_log import ConnectionLog
+from states.model.drill_record import DrillResult
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, RunLedger

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from states.arbiters.quorum.voting import (
-    has_quorum_and_peer_io_fails,
-    is_primary_without_quorum,
-    writes_failed_without_quorum,
-)
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.layer_names import describe_layer
 from states.model.profiles import NO_STACK, LayerStack, PlacedLayer
+from states.model.quorum import (
+    has_quorum_and_peer_io_fails,
+    is_primary_without_quorum,
+    writes_failed_without_quorum,
+)
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, DiskState, Layer, Resource, Role
 

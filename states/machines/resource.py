@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from states.arbiters.quorum.voting import has_quorum_without_peer, is_primary_without_quorum
 from states.handshake import HandshakeVerdict
 from states.machines.resource_pair import (
     SPLIT_BRAIN_VERDICTS,
@@ -24,6 +23,7 @@ from states.model.copy_age import is_resync_source
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.per_volume_facts import facts_per_volume, volume_numbers
+from states.model.quorum import has_quorum_without_peer, is_primary_without_quorum
 from states.model.resource_on_node import ResourceOnNode
 from states.model.resync_estimate import estimate_resync
 from states.model.state_enums import (

@@ -8,11 +8,11 @@ from functools import cached_property
 from attrs import define, field, frozen
 
 from states import handshake
-from states.arbiters.quorum.voting import is_primary_without_quorum, writes_failed_without_quorum
 from states.handshake import HandshakePrediction, HandshakeSettings, HandshakeVerdict
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.generation_identifiers import MetadataFlag, same_generation
 from states.model.goal import RunLedger, WantedResource
+from states.model.quorum import is_primary_without_quorum, writes_failed_without_quorum
 from states.model.resource_on_node import ResourceOnNode, Settings
 from states.model.state_enums import AfterSplitBrainPolicy, DiskState, MetadataState, ReplicationState, Resource, Role
 

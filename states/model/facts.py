@@ -12,10 +12,10 @@ from typing import Any, Self
 from attrs import field, frozen
 
 from states.abilities.installation.facts import Installation
-from states.abilities.recovery.facts import RecoveryRecord
 from states.arbiters.witness.facts import NO_WITNESS, WitnessOnNode
 from states.model.address_move import NO_MOVE, AddressMove
 from states.model.by_name import PairsByName, TupleByName
+from states.model.consent import RecoveryRecord
 from states.model.fast_evolve import evolve
 from states.model.fullness import Fullness
 from states.model.job import NO_JOB, JobOnNode

@@ -9,10 +9,10 @@ from typing import Any, TypeVar
 
 from attrs import Factory, evolve, field, frozen
 
-from states.abilities.recovery.facts import Consent
 from states.arbiters.arbiter import Arbiter
 from states.arbiters.by_hand import NO_ARBITER
 from states.model.by_name import TupleByName
+from states.model.consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.generation_identifiers import Identifiers
 from states.model.layer_id import layer_id

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from attrs import frozen
 
-from states.abilities.drill.facts import DrillRecord
+from states.model.drill_record import DrillRecord
 
 WRITE_GUARD_SETTINGS = ("quorum", "on-no-quorum", "fencing")
 """Settings that keep a node which is cut off from writing."""

@@ -6,7 +6,7 @@ tie-breaker is: a vote. So whatever reads a pair reads a link.
 
 from __future__ import annotations
 
-from states.abilities.recovery.facts import Consent
+from states.model.consent import Consent
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import same_generation

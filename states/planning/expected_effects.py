@@ -7,7 +7,6 @@ from itertools import groupby
 
 from states.arbiters.quorum import table as tie_breaker
 from states.arbiters.quorum.plan import side_with_links_connected
-from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.handshake import HandshakeVerdict
 from states.machines.resource import TABLE, worst_pair
 from states.machines.resource_pair import Pair, only_activity_log_is_dirty
@@ -17,6 +16,7 @@ from states.model.goal import RunLedger, Step, Waiting, WantedResource
 from states.model.per_volume_facts import facts_per_volume, map_volumes, merge_per_volume_facts, volume_numbers
 from states.model.planned_step import PlannedStep
 from states.model.profiles import LayerStack
+from states.model.quorum import is_primary_without_quorum
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, ReplicationState, Resource, TransitionTrigger
 from states.model.step_effects import as_up_to_date, expected_net_settings, with_layers

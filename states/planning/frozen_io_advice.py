@@ -3,11 +3,11 @@ help."""
 
 from __future__ import annotations
 
-from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.diagnosis.cause_explanations import open_port_advice
 from states.diagnosis.stuck_refusals import advice_for_pending_fence
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, WantedResource
+from states.model.quorum import is_primary_without_quorum
 from states.model.remedy import Advice
 from states.model.state_enums import Layer
 from states.planning.lost_node_advice import advise_fencing

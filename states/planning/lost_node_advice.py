@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, RunLedger
+from states.model.quorum import is_primary_without_quorum
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.state_enums import Layer, Role
 from states.model.step_kinds import Action

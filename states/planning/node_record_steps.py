@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from itertools import permutations
 
 from states.arbiters.fencing_arbiter import FencingArbiter
-from states.arbiters.quorum.voting import has_quorum_and_peer_io_fails, is_primary_without_quorum
 from states.arbiters.steps import Ticket
 from states.arbiters.tickets import has_ticket, ticket_words
 from states.machines.node_record import NodeRecord, steps_to_record
@@ -21,6 +20,7 @@ from states.model.copy_age import (
 from states.model.generation_identifiers import SERVED_ALONE, same_generation
 from states.model.goal import ReadySteps, RunState, Step, WantedResource
 from states.model.per_volume_facts import facts_per_volume, volume_numbers
+from states.model.quorum import has_quorum_and_peer_io_fails, is_primary_without_quorum
 from states.model.resource_on_node import ResourceOnNode
 from states.model.resync_estimate import estimate_resync
 from states.model.state_enums import DiskState, Role

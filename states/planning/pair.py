@@ -4,7 +4,6 @@ alone, and then what the pair can do."""
 from __future__ import annotations
 
 from states.abilities.growth.existing_data import needs_metadata_by_hand, steps_to_keep_existing_data
-from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.diagnosis import diagnose_without_evidence
 from states.diagnosis.blocked_port import ONE_ATTEMPT_SECONDS, both_unmanaged_firewalls_block, refuse_if_firewalls_block
 from states.diagnosis.cause_explanations import missing_disk_advice
@@ -40,6 +39,7 @@ from states.model.goal import (
     wait_for_answers,
 )
 from states.model.layer_names import plain_name
+from states.model.quorum import is_primary_without_quorum
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer, Resource, Role, TransitionTrigger
 from states.model.state_table import OnNodes, Row, next_row_towards_goal

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from states.arbiters.quorum.voting import has_quorum_without_peer
 from states.machines.resource import standalone_sides
 from states.machines.resource_pair import Pair, are_both_sides_new, primary_safe_to_demote
 from states.model.copy_age import is_resync_source, last_primary_nodes
+from states.model.quorum import has_quorum_without_peer
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Role
 from states.model.state_table import OnNodes, Row

@@ -11,7 +11,6 @@ from collections.abc import Callable
 from functools import lru_cache
 
 from states.abilities.recovery.table import current_recovery_stage, recovery_case_for
-from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.handshake import HandshakeVerdict
 from states.machines.resource import row_of_event, worst_pair
 from states.machines.resource_pair import lacks_backing_device
@@ -29,6 +28,7 @@ from states.model.goal import (
     WantedResource,
     wait_for_answers,
 )
+from states.model.quorum import is_primary_without_quorum
 from states.model.state_enums import Direction, DiskState, Recovery, ReplicationState, Role
 from states.model.step_kinds import Action
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair

@@ -5,11 +5,11 @@ from __future__ import annotations
 from states.abilities.drift.facts import nodes_lacking_quorum_or_fencing
 from states.abilities.recovery.rules import is_connect_covered_by_consent
 from states.arbiters.quorum.steps import TIE
-from states.arbiters.quorum.voting import tie_breaker_is_primary
 from states.handshake import HandshakeVerdict
 from states.model.connection_settings import auto_discard_warning, differing_settings, discarding_policies
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.goal import Goal, Refused, Step, WantedResource
+from states.model.quorum import tie_breaker_is_primary
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_decision, orchestrate_command
 from states.model.resource_on_node import DefinitionFact
 from states.model.state_enums import Role

@@ -3,8 +3,8 @@ and cannot be made to let go of the service in any other way."""
 
 from __future__ import annotations
 
-from states.arbiters.quorum.voting import has_quorum_and_peer_io_fails, writes_failed_without_quorum
 from states.model.goal import Step
+from states.model.quorum import has_quorum_and_peer_io_fails, writes_failed_without_quorum
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskState, Layer, Role
 from states.model.step_kinds import Action

@@ -17,7 +17,6 @@ from states.abilities.upgrade import rules as upgrade_rules
 from states.abilities.verify.rules import why_verify_cannot_run
 from states.arbiters import ticket_rules
 from states.arbiters.agents import AGENTS
-from states.arbiters.quorum.voting import has_quorum_without_peer
 from states.arbiters.steps import FENCE_PEER
 from states.arbiters.tickets import may_take_over_by_ticket
 from states.arbiters.witness import rules as witness_rules
@@ -31,6 +30,7 @@ from states.model.goal import Goal, RunLedger, Step, WantedResource
 from states.model.layer_names import describe_layer, plain_name
 from states.model.per_volume_facts import facts_per_volume, volume_numbers
 from states.model.profiles import layer_spec_by_name
+from states.model.quorum import has_quorum_without_peer
 from states.model.remedy import (
     STATUS,
     UP,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from states.abilities.rehearsal.problems import old_copy
-from states.arbiters.quorum.voting import has_quorum_without_peer
 from states.arbiters.tickets import has_ticket, may_take_over_by_ticket
 from states.model.connection_settings import discarding_policies
 from states.model.copy_age import (
@@ -14,6 +13,7 @@ from states.model.copy_age import (
 )
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, WantedResource
+from states.model.quorum import has_quorum_without_peer
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, DiskState, Role

@@ -6,8 +6,8 @@ has taken down, or has put into maintenance.
 
 from __future__ import annotations
 
-from states.abilities.recovery.facts import NOTHING_CHANGED
 from states.abilities.recovery.steps import DISCARD
+from states.model.consent import NOTHING_CHANGED
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Step
 from states.model.layer_names import plain_name

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from attrs import field, frozen
 
-from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.health.usability import is_given_up_by_frozen_peer
 from states.model.facts import ClusterFacts
+from states.model.quorum import is_primary_without_quorum
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from states.abilities.recovery.facts import hash_identifiers
+from states.model.consent import hash_identifiers
 from states.model.generation_identifiers import Identifiers
 from tests.lab.cluster import N1, N2, booted
 from tests.lab.pacemaker_pair import BUSY, MOUNT, SPEC, PacemakerPair

@@ -38,7 +38,7 @@ from orchestrator.node.lease import describe_other_run
 from orchestrator.node.script_runner import parse_node_reply
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited
-from states.abilities.recovery.facts import RecoveryRecord
+from states.model.consent import RecoveryRecord
 from states.model.facts import DrbdGeneration
 from states.model.resource_on_node import ResourceOnNode
 from tests.node.damaged_answers_support import STORED

@@ -11,7 +11,7 @@ from attrs import evolve
 from orchestrator.abilities.recovery import freeze, node_disk
 from orchestrator.cli import recover
 from orchestrator.errors import RefusedError
-from states.abilities.recovery.facts import Consent
+from states.model.consent import Consent
 from states.model.state_enums import Layer
 from tests.support.stack_cluster import FENCED, ONE, SERVICE, facts_of, goal_of, loaded, with_layer
 from tests.support.two_nodes import SURVIVOR, two_nodes

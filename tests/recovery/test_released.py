@@ -25,7 +25,7 @@ from orchestrator.run.journal import (
     last_known_identifiers,
     read_records,
 )
-from states.abilities.recovery.facts import RecoveryRecord
+from states.model.consent import RecoveryRecord
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer
 from tests.recovery.released_support import typed

@@ -19,7 +19,7 @@ from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, c
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.run.journal import Journal, intents_without_outcome
 from orchestrator.supervisor.listeners.alerts import load_alert_state
-from states.abilities.recovery.facts import RecoveryRecord
+from states.model.consent import RecoveryRecord
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer
 from tests.recovery.released_support import typed

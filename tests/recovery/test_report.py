@@ -24,7 +24,7 @@ from orchestrator.abilities.recovery.report import (
 from orchestrator.errors import StepFailedError
 from orchestrator.run.journal import Record
 from states.abilities.recovery.assessment import assess_split_brain
-from states.abilities.recovery.facts import NOT_SAVED, NOTHING_CHANGED, Consent
+from states.model.consent import NOT_SAVED, NOTHING_CHANGED, Consent
 from states.model.goal import Goal
 from states.model.state_enums import Direction
 from tests.states.recovery_rules_support import ONE, OTHER, consent, split

@@ -7,8 +7,8 @@ from attrs import evolve
 from fixtures.situations import HERE, NAMES, load
 from orchestrator.abilities.recovery.assessment_json import assessment_as_json, identifiers_from_json
 from states.abilities.recovery.assessment import SplitBrainAssessment, assess_split_brain, build_consent
-from states.abilities.recovery.facts import Consent, RecoveryRecord
 from states.abilities.recovery.steps import SAVE
+from states.model.consent import Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.generation_identifiers import Identifiers
 from states.model.goal import Goal

@@ -12,8 +12,8 @@ from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSec
 from orchestrator.config.sections import VolumeSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.progress_listener import SilentProgressListener
-from states.abilities.recovery.facts import Consent
 from states.abilities.recovery.steps import SAVE
+from states.model.consent import Consent
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.generation_identifiers import Identifiers
 from states.model.goal import Step

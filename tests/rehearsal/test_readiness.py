@@ -15,11 +15,11 @@ from orchestrator.abilities.rehearsal.record import format_record, parse_record,
 from orchestrator.abilities.rehearsal.trials import Trial
 from orchestrator.render import print_cluster_state
 from orchestrator.transport import CommandExited
-from states.abilities.drill.facts import DrillRecord, DrillResult
 from states.abilities.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
 from states.abilities.repair.plan import RepairPolicies
 from states.health.take_over_readiness import TakeOver
 from states.health.what_if import Forecaster
+from states.model.drill_record import DrillRecord, DrillResult
 from states.model.goal import RunLedger, RunState
 from states.model.remedy import UP
 from states.model.running_config import RecordsOnNode

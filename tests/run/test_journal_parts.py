@@ -35,7 +35,7 @@ from orchestrator.supervisor.supervisor import (
     maintenance_from_journal,
     repair_history_from_journal,
 )
-from states.abilities.recovery.facts import Consent
+from states.model.consent import Consent
 from states.model.generation_identifiers import Identifiers
 from tests.support.strategies import STEADY
 

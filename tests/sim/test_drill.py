@@ -18,7 +18,7 @@ from fixtures.sim.shell import register_library
 from orchestrator.abilities.drill.run import SCRIPT
 from orchestrator.cli import drill as command
 from orchestrator.node.records import format_drill_record, parse_node_records
-from states.abilities.drill.facts import DrillRecord, DrillResult
+from states.model.drill_record import DrillRecord, DrillResult
 from tests.installation.released_file_server_support import keys_that_have_gone
 from tests.sim.service_quorum_support import voted
 from tests.sim.service_supervised_support import supervised, until_answered

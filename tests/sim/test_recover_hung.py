@@ -23,8 +23,8 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal, read_records
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.abilities.recovery.assessment import VictimOption, assess_split_brain, build_consent
-from states.abilities.recovery.facts import Consent
 from states.abilities.recovery.rules import hung_layer_names
+from states.model.consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.state_enums import Direction

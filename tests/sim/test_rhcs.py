@@ -26,7 +26,7 @@ from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.transport import Outcome
-from states.abilities.recovery.facts import Consent
+from states.model.consent import Consent
 from states.model.facts import DrbdGeneration
 from states.model.goal import RunLedger
 from states.model.state_enums import Direction, Layer

@@ -8,8 +8,8 @@ from attrs import evolve
 
 from fixtures.situations import NAMES, WANTED, pair
 from states.abilities.recovery import steps as recovery_steps
-from states.abilities.recovery.facts import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.abilities.recovery.steps import SAVE
+from states.model.consent import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, LayerFact
 from states.model.generation_identifiers import Identifiers, MetadataFlag
 from states.model.goal import Goal, RunLedger, Step

@@ -12,12 +12,12 @@ from fixtures.rules import step_violation
 from fixtures.situations import HEALTHY, NAMES, SAME, WANTED, pair
 from fixtures.situations.stacked import read_stack, with_stack
 from states.abilities.growth import rules as size_rules
-from states.abilities.recovery.facts import NOTHING_CHANGED, Consent
 from states.abilities.recovery.steps import DISCARD
 from states.abilities.upgrade import rules as upgrade_rules
 from states.arbiters import ticket_rules
 from states.arbiters.steps import FENCE_PEER
 from states.arbiters.witness import rules as witness_rules
+from states.model.consent import NOTHING_CHANGED, Consent
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact
 from states.model.generation_identifiers import Identifiers, MetadataFlag
 from states.model.goal import Goal, ReadySteps, RunLedger, Step

@@ -11,9 +11,9 @@ from fixtures.rules import step_violation
 from fixtures.situations import NAMES, WANTED
 from states.abilities.recovery import steps as recovery_steps
 from states.abilities.recovery.assessment import assess_split_brain
-from states.abilities.recovery.facts import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.abilities.recovery.steps import POWER_CYCLE, RECORD_ARCHIVE, RECORD_CONSENT, SAVE
 from states.machines.all_tables import STEP_KINDS
+from states.model.consent import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, OperationClaimFact
 from states.model.generation_identifiers import Identifiers, MetadataFlag
 from states.model.goal import Goal, RunLedger, RunState, Step

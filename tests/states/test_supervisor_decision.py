@@ -11,9 +11,9 @@ from attrs import evolve
 
 from fixtures.situations import NAMES, situations
 from orchestrator.supervisor.supervisor import unreachable_nodes_to_skip
-from states.abilities.recovery.facts import NOTHING_CHANGED
 from states.abilities.repair.limits import RETRY_PAUSES_SECONDS, RepairHistory
 from states.abilities.repair.plan import RepairPolicies, SupervisorDecision
+from states.model.consent import NOTHING_CHANGED
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger
 from states.model.problem import Severity

@@ -13,8 +13,8 @@ from attrs import evolve
 from prometheus_client.parser import text_string_to_metric_families
 
 from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, MetricsListener, SnapshotBoard
-from states.abilities.drill.facts import DrillRecord, DrillResult
 from states.abilities.verify.rules import VerifyResult
+from states.model.drill_record import DrillRecord, DrillResult
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Role
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad, StateMachineStatus

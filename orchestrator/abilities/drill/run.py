@@ -27,9 +27,9 @@ from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, CommandNotSent, Outcome
-from states.abilities.drill.facts import DrillRecord
 from states.abilities.drill.plan import DrillPlan, refuse_unless_whole
 from states.health.data_safety import CopiesState, cluster_data_safety
+from states.model.drill_record import DrillRecord
 from states.model.facts import ClusterFacts
 from states.model.service_checks import CheckOutcome, CheckRoute
 from states.model.size_format import format_size

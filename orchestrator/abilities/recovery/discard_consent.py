@@ -8,7 +8,7 @@ from attrs import evolve, field, frozen
 
 from orchestrator.errors import RefusedError
 from states.abilities.recovery.assessment import SplitBrainAssessment, build_consent
-from states.abilities.recovery.facts import NOTHING_CHANGED, Consent, RecoveryRecord
+from states.model.consent import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused
 from states.model.size_format import format_size

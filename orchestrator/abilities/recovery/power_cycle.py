@@ -17,9 +17,9 @@ from orchestrator.run.lease_holder import LeaseHolder, hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import BatchResult, StepExecutor
 from states.abilities.recovery import steps as kinds
-from states.abilities.recovery.facts import Consent
 from states.abilities.recovery.rules import hung_layer_names
 from states.abilities.recovery.table import ON_REQUEST
+from states.model.consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RefusalKind, Refused, RunLedger, Step
 from states.model.layer_names import plain_name

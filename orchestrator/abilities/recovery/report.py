@@ -25,9 +25,9 @@ from orchestrator.durable_files import write_atomically
 from orchestrator.errors import StepFailedError
 from orchestrator.run.journal import COPIED_KEY, Record, read_records, records_newest_first
 from states.abilities.recovery.assessment import SplitBrainAssessment
-from states.abilities.recovery.facts import NOT_SAVED, NOTHING_CHANGED, Consent
 from states.abilities.recovery.steps import DISCARD, FORGET
 from states.machines.resource_pair import CRASH_OVERCOUNT_NOTE
+from states.model.consent import NOT_SAVED, NOTHING_CHANGED, Consent
 from states.model.goal import Step
 
 REASON_NOTHING_CHANGED = "it had changed nothing since the nodes lost contact"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.drbd.step_call import StepCall, pair_call, peers_of_step, yes_or_no
 from orchestrator.layers.profiles import fence_file_arguments
 from states.abilities.recovery import steps as kinds
-from states.abilities.recovery.facts import RecoveryRecord
+from states.model.consent import RecoveryRecord
 
 _RECORD = pair_call(lambda out: ["record", out.step.resource, out.step.arguments(RecoveryRecord).to_line()])
 PACEMAKER_SCRIPTS = ("abilities/recovery/pacemaker.sh",)

@@ -40,7 +40,7 @@ from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import Leases
-from states.abilities.recovery.facts import NOT_SAVED, Consent
+from states.model.consent import NOT_SAVED, Consent
 from states.model.facts import ClusterFacts
 from states.model.generation_identifiers import Identifiers, same_generation
 from states.model.goal import Step

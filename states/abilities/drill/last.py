@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from states.abilities.drill.facts import DrillRecord, DrillResult
+from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts
 
 

@@ -11,7 +11,6 @@ from attrs import evolve, field, frozen
 
 from states.abilities.recovery import steps as kinds
 from states.abilities.recovery import table as split_brain_recovery
-from states.abilities.recovery.facts import NOTHING_CHANGED, Consent, RecoveryRecord, hash_identifiers
 from states.abilities.recovery.rules import hung_layer_names
 from states.abilities.recovery.table import ON_REQUEST, find_victim_without_changes
 from states.diagnosis import Cause, diagnose_without_evidence
@@ -19,6 +18,7 @@ from states.handshake import HandshakePrediction, HandshakeVerdict
 from states.machines.layer_state import describe_layer_using_resource
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import CRASH_OVERCOUNT_NOTE, SPLIT_BRAIN_VERDICTS, Pair, crashed_as_primary
+from states.model.consent import NOTHING_CHANGED, Consent, RecoveryRecord, hash_identifiers
 from states.model.facts import ClusterFacts
 from states.model.generation_identifiers import same_generation
 from states.model.goal import Goal, Refused, RunLedger, Step, WantedResource

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from states.abilities.recovery import table as split_brain_recovery
 from states.abilities.recovery.assessment import resumable_recovery_record
-from states.abilities.recovery.facts import hash_identifiers
 from states.abilities.recovery.rules import refuse_if_third_node_primary
 from states.machines.resource import worst_pair
+from states.model.consent import hash_identifiers
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, RunLedger, WantedResource

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from states.abilities.recovery import table as split_brain_recovery
-from states.abilities.recovery.facts import Consent, RecoveryRecord
 from states.abilities.recovery.steps import (
     DISCARD,
     FORGET,
@@ -19,6 +18,7 @@ from states.abilities.recovery.steps import (
     ManagedAs,
 )
 from states.abilities.recovery.table import SplitBrainCase, current_recovery_stage, recovery_case_for
+from states.model.consent import Consent, RecoveryRecord
 from states.model.goal import (
     Decision,
     FreshFactsNeeded,

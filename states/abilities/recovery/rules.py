@@ -10,12 +10,12 @@ from __future__ import annotations
 from attrs import evolve, frozen
 
 from states import handshake
-from states.abilities.recovery.facts import NOTHING_CHANGED, Consent
 from states.abilities.recovery.steps import DISCARD, RECORD_CONSENT
 from states.handshake import HandshakePrediction, HandshakeVerdict
 from states.machines.layer_state import describe_layer_using_resource
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import configured_handshake_settings, to_handshake_side
+from states.model.consent import NOTHING_CHANGED, Consent
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.generation_identifiers import MetadataFlag
 from states.model.goal import Goal, RunLedger, Step, WantedResource

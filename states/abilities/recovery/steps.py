@@ -6,7 +6,7 @@ from functools import partial
 
 from attrs import frozen
 
-from states.abilities.recovery.facts import Consent, RecoveryRecord
+from states.model.consent import Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, LayerFact, OperationClaimFact
 from states.model.fast_evolve import evolve
 from states.model.goal import WantedResource

@@ -11,10 +11,10 @@ from collections.abc import Callable
 from attrs import frozen
 
 from states.abilities.recovery import steps as kinds
-from states.abilities.recovery.facts import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.machines.layer_state import describe_layer_using_resource
 from states.machines.resource import ATTACH_LAYERS, worst_pair
 from states.machines.resource_pair import SPLIT_BRAIN_VERDICTS, Pair, crashed_as_primary, current_uuids_differ
+from states.model.consent import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, OtherManagerFact
 from states.model.generation_identifiers import Identifiers, MetadataFlag, same_generation
 from states.model.goal import Goal, RunState, WantedResource

@@ -12,13 +12,13 @@ from collections.abc import Mapping
 from attrs import Factory, field, frozen
 
 from states.abilities.recovery.assessment import build_consent, resumable_recovery_record
-from states.abilities.recovery.facts import NOTHING_CHANGED, Consent
 from states.abilities.recovery.table import find_victim_without_changes
 from states.abilities.repair.addresses import node_to_empty
 from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.services import RepairGivenUp, ServiceRepairPlanner
 from states.health.machine_health import healthy_resources_and_layers
 from states.machines.resource import worst_pair
+from states.model.consent import NOTHING_CHANGED, Consent
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import (

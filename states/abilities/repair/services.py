@@ -10,11 +10,11 @@ from __future__ import annotations
 from attrs import evolve, frozen
 
 from states.abilities.repair.limits import RepairHistory
-from states.arbiters.quorum.voting import is_primary_without_quorum
 from states.machines.layer_state import node_to_run_service
 from states.model.goal import RunState, Step, WantedResource
 from states.model.problem import LayerOnNode
 from states.model.profiles import NO_STACK, PlacedLayer
+from states.model.quorum import is_primary_without_quorum
 from states.model.service_checks import RepairAction, ServiceFault, layer_to_blame, layers_moving_with_service
 from states.model.state_enums import Layer, Role
 from states.model.step_definition import StepKind

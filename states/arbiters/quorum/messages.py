@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from states.arbiters.quorum.voting import IO_ERROR, is_primary_without_quorum, tie_breaker_is_primary
 from states.model.facts import ClusterFacts
 from states.model.goal import WantedResource
+from states.model.quorum import IO_ERROR, is_primary_without_quorum, tie_breaker_is_primary
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState
 

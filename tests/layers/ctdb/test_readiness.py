@@ -19,7 +19,6 @@ from orchestrator.node.records import format_drill_record, parse_node_records
 from orchestrator.render import print_cluster_state
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker
 from orchestrator.transport import CommandExited
-from states.abilities.drill.facts import DrillRecord, DrillResult
 from states.abilities.drill.plan import DrillPlan, plan_drill
 from states.abilities.history.incident_words import describe_cause, describe_clients, incident_events
 from states.abilities.history.incidents import history_from_records
@@ -28,6 +27,7 @@ from states.abilities.installation.facts import Installation, Installed
 from states.abilities.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
 from states.abilities.repair.plan import RepairPolicies
 from states.health.take_over_readiness import TakeOver
+from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import LayerFact
 from states.model.goal import RunLedger
 from states.model.running_config import RecordsOnNode
