@@ -63,3 +63,8 @@ class UserDeclinedError(OrchestrateError):
 
 class LeaseYieldedError(LeaseHeldError):
     """A supervisor's repair ended, because a command asked for the lease."""
+
+
+def failure(what: str, seen: str, then: str) -> StepFailedError:
+    """Return an error whose message says what is wrong, what was seen, and what to do next."""
+    return StepFailedError(f"{what}.\n  seen: {seen}\n  next: {then}")

@@ -1,16 +1,31 @@
-"""Calls shell functions on nodes outside a run: without lease, gate or journal. The file server's commands do so."""
+"""The one way to call a node, beside the looks and steps of `node/script_runner.py`.
+
+Every user of a node can see a call's words, so secrets belong in `stdin`. A call that changes anything says so with its
+`effect`. Nothing here raises for what a node or the network does, but for `NodeShell`.
+"""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Awaitable, Callable, Iterable
-from typing import TypeVar
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import AbstractAsyncContextManager
+from typing import TypedDict, TypeVar, Unpack
 
 import anyio
+from attrs import frozen
 
+from orchestrator.errors import failure
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited, CommandNotSent, Outcome, OutcomeUnknown, Transport, TransportFailure
+from orchestrator.transport import (
+    CommandExited,
+    CommandNotSent,
+    Outcome,
+    OutcomeUnknown,
+    OutputByteStream,
+    Transport,
+    TransportFailure,
+)
 from states.model.usual_errors import way_on
 from states.rules.node_reachability import task_to_switch_on
 
@@ -18,22 +33,71 @@ Answer = TypeVar("Answer")
 NODE_IS_GONE = TransportFailure.UNREACHABLE, TransportFailure.LOST
 
 
-async def call_node(
+class CallOptions(TypedDict, total=False):
+    """The options of `run_program`."""
+
+    effect: CommandEffect
+    limit: float
+    stdin: str | bytes | None
+    may_repeat: bool
+
+
+async def run_program(
     transport: Transport,
     node: str,
-    functions: str,
-    *calls: tuple[str, ...],
+    argv: tuple[str, ...],
+    *,
     effect: CommandEffect = CommandEffect.READ,
     limit: float = 30.0,
-    stdin: str | None = None,
+    stdin: str | bytes | None = None,
+    may_repeat: bool = False,
 ) -> Outcome:
-    """Makes the calls in one shell that has these `functions`. The exit code is that of the last call.
+    """Run a program to its end. The options are those of `Command`."""
+    given = stdin.encode() if isinstance(stdin, str) else stdin
+    return await transport.run(Command(node, argv, effect, limit, stdin=given, may_repeat=may_repeat))
 
-    Every user of the node can see the calls, so secrets belong in `stdin`. Never raises for what a node or the network
-    does."""
-    script = "\n".join((functions, *map(shlex.join, calls)))
-    given = None if stdin is None else stdin.encode()
-    return await transport.run(Command(node, ("sh", "-c", script), effect, limit, stdin=given))
+
+async def call_node(
+    transport: Transport, node: str, script: str, *calls: Sequence[str], **options: Unpack[CallOptions]
+) -> Outcome:
+    """Run a shell script, and then these calls of its functions. The exit code is that of the last call."""
+    return await run_program(transport, node, ("sh", "-c", "\n".join((script, *map(shlex.join, calls)))), **options)
+
+
+async def script_output(
+    transport: Transport, node: str, script: str, *calls: Sequence[str], **options: Unpack[CallOptions]
+) -> str:
+    """Return what `call_node` prints, whatever the exit code is; "" if the script did not come to its end."""
+    return printed_by(await call_node(transport, node, script, *calls, **options))
+
+
+def stream_program(
+    transport: Transport, node: str, argv: tuple[str, ...], effect: CommandEffect, limit: float, most: int = 1 << 62
+) -> AbstractAsyncContextManager[OutputByteStream]:
+    """Take a program's output at our own pace, `most` bytes at most. The program ends with the block, and with the
+    connection."""
+    return transport.stream_bytes(Command(node, argv, effect, limit), most)
+
+
+@frozen
+class NodeShell:
+    """The functions of `script` on one node, for calls that have to succeed."""
+
+    transport: Transport
+    node: str
+    script: str
+
+    async def call(self, what: str, *call: str, limit: float = 180.0, stdin: bytes | None = None) -> str:
+        """Call a function of the script, and return what it prints. Raises StepFailedError, which says that the node
+        could not `what`."""
+        outcome = await call_node(
+            self.transport, self.node, self.script, call, effect=CommandEffect.IDEMPOTENT, limit=limit, stdin=stdin
+        )
+        if isinstance(outcome, CommandExited) and outcome.code == 0:
+            return outcome.stdout.decode(errors="surrogateescape")
+        seen = complaint_of(outcome)
+        task = task_after_failure(self.node, outcome, seen)
+        raise failure(f"{self.node} could not {what}", seen, f"{task}. Then type the same again")
 
 
 async def ask_each(nodes: Iterable[str], ask: Callable[[str], Awaitable[Answer]]) -> dict[str, Answer]:
@@ -64,3 +128,15 @@ def task_if_gone(node: str, outcome: Outcome) -> str:
 def output_of(outcome: Outcome) -> str | None:
     """Return the standard output of the calls; None unless the last call has succeeded."""
     return decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) and outcome.code == 0 else None
+
+
+def printed_by(outcome: Outcome | None) -> str:
+    """Return the standard output, whatever the exit code is; "" if the program did not come to its end."""
+    return decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+
+
+def complaint_of(outcome: Outcome | None) -> str:
+    """Return in one line why a call has failed, in the node's own words if there are any."""
+    if not isinstance(outcome, CommandExited):
+        return "no answer" if outcome is None else str(outcome)
+    return " ".join(decode_and_sanitize(outcome.stderr or outcome.stdout).split()) or f"exit {outcome.code}"

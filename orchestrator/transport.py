@@ -134,7 +134,7 @@ class Transport(Protocol):
         ...
 
     def stream_bytes(self, command: Command, most: int) -> AbstractAsyncContextManager[OutputByteStream]:
-        """Start a READ command and take its stdout as bytes, at our own pace, within `command.limit` seconds. More than
+        """Start a command and take its stdout as bytes, at our own pace, within `command.limit` seconds. More than
         `most` bytes are OutcomeUnknown(TOO_LONG). Leaving the context ends the command on the node, and so does the end
         of the connection."""
         ...

@@ -12,9 +12,9 @@ from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, wall_cl
 from orchestrator.config import Config
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
+from orchestrator.node_call import run_program
 from orchestrator.probes.all_probes import collect_answers
 from orchestrator.probes.probe import Question
-from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.transport import Transport
 from states.health.unserved import facts_with_probed_outages
 from states.model.facts import ClusterFacts, NodeFacts
@@ -84,7 +84,7 @@ class ImpatientLook:
                 await self._answered.wait()
             with anyio.move_on_after(KNOWN_OFF_SECONDS) as silence:
                 # a node that runs may take long for a look, but not for this
-                await transport.run(Command(node, ("true",), CommandEffect.READ, KNOWN_OFF_SECONDS))
+                await run_program(transport, node, ("true",), limit=KNOWN_OFF_SECONDS)
             if silence.cancelled_caught:
                 return f"it was fenced earlier, and has not answered within {KNOWN_OFF_SECONDS:.0f} s"
             await anyio.sleep_forever()

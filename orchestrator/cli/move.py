@@ -28,12 +28,10 @@ from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
 from orchestrator.layers.connections.open_files import OpenFiles, open_files_script, parse_open_files, protocols_of
-from orchestrator.remote_command import Command
+from orchestrator.node_call import script_output
 from orchestrator.render.open_files import open_files_lines
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.journal import Journal
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited
 from states.machines.layer_state import node_to_run_service
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused, Step
@@ -100,8 +98,7 @@ async def _look_before_move(config: Config, service: str, to: str | None) -> tup
             return facts, OpenFiles(unread=() if is_stopped else protocols_of(section))
         if node == to or not protocols_of(section):
             return facts, OpenFiles()
-        outcome = await remote.transport.run(Command(node, ("sh", "-c", open_files_script(section)), limit=15.0))
-    text = decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+        text = await script_output(remote.transport, node, open_files_script(section), limit=15.0)
     return facts, parse_open_files(text, section)
 
 

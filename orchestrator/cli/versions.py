@@ -15,7 +15,6 @@ import anyio
 import click
 from attrs import frozen
 
-from orchestrator.abilities.recovery.freeze import failure
 from orchestrator.abilities.versions.copy_back import CHANGED, DELETED, FAILED, KEPT, NEW
 from orchestrator.abilities.versions.files import guard_settings
 from orchestrator.abilities.versions.node_commands import run_on_each, run_on_node
@@ -37,7 +36,7 @@ from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
 from orchestrator.config.validate_versions import versioned_resource
-from orchestrator.errors import ConfigError, RefusedError, StepFailedError
+from orchestrator.errors import ConfigError, RefusedError, StepFailedError, failure
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.text.sanitize import sanitize_text
 from states.abilities.versions.problems import GuardReport

@@ -10,6 +10,7 @@ from attrs import evolve
 
 from orchestrator.config import Config
 from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.node_call import call_node
 from orchestrator.remote_command import Command
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, Outcome, OutcomeUnknown, Transport, TransportFailure
@@ -78,7 +79,7 @@ async def _wait_until_disks_rest(transport: Transport, command: Command, devices
     before = b"0\n"
     while True:
         await anyio.sleep(command.limit + ANSWER_SECONDS)
-        said = await transport.run(Command(command.host, ("sh", "-c", count), limit=ANSWER_SECONDS))
+        said = await call_node(transport, command.host, count, limit=ANSWER_SECONDS)
         if not isinstance(said, CommandExited) or said.code or said.stdout == before:
             return
         before = said.stdout

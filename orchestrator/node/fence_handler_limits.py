@@ -6,11 +6,9 @@ import re
 
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import script_output
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited
 from states.health.fence_handler_limits import KERNEL_DOMAIN, FenceHandlerLimits
 
 SCRIPT = read_scripts("node/look_fence_handler.sh")
@@ -22,10 +20,7 @@ async def fetch_fence_handler_limits(remote: NodeScriptRunner, node: str) -> Fen
     if all(config.wanted_resource_state(name).fencing == "dont-care" for name in config.resource):
         return FenceHandlerLimits(node)
     script = f"{look.SCRIPT}\n{SCRIPT}\nlook_fence_handler ''"
-    outcome = await remote.transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, 60.0))
-    return parse_fence_handler_limits(
-        node, decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
-    )
+    return parse_fence_handler_limits(node, await script_output(remote.transport, node, script, limit=60.0))
 
 
 def parse_fence_handler_limits(node: str, text: str) -> FenceHandlerLimits:

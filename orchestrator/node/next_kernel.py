@@ -11,11 +11,9 @@ from attrs import Factory, define, evolve
 
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import script_output
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited
 from states.health.next_kernel import NextKernel
 
 SCRIPT = read_scripts("node/look_next_kernel.sh")
@@ -28,8 +26,7 @@ async def fetch_next_kernels(remote: NodeScriptRunner, nodes: Iterable[str]) -> 
 
     async def ask(node: str) -> None:
         script = f"{look.SCRIPT}\n{SCRIPT}\nlook_next_kernel ''"
-        outcome = await remote.transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, 60.0))
-        text = decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+        text = await script_output(remote.transport, node, script, limit=60.0)
         found[node] = parse_next_kernel(node, text)
 
     async with anyio.create_task_group() as group:

@@ -11,11 +11,9 @@ import anyio
 from orchestrator.drbd.proc_drbd import lines_of_minor
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import script_output
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.state_enums import ReplicationState
 from states.watch.resync_limit import ResyncEnd, ResyncLimit, ResyncReading, find_resync_limit
@@ -53,8 +51,7 @@ async def measure_resync_limits(remote: NodeScriptRunner, facts: ClusterFacts) -
         readings = []
         for number in range(READINGS):
             await anyio.sleep(READING_SECONDS if number else 0)
-            outcome = await remote.transport.run(Command(node, ("sh", "-c", f"{SCRIPT}\n{call}"), CommandEffect.READ))
-            text = decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+            text = await script_output(remote.transport, node, f"{SCRIPT}\n{call}")
             if (reading := parse_resync_reading(text, resource, device.number, device.minor)) is None:
                 return
             readings.append(reading)

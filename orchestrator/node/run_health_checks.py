@@ -10,10 +10,8 @@ from attrs import evolve
 
 from orchestrator.layers.service import health_checks
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import script_output
 from orchestrator.text.output_sections import BUSY_LINE
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts
 from states.model.service_checks import (
     PATIENT,
@@ -71,10 +69,7 @@ async def run_health_check_round(
 
 
 async def _run_script_for_stdout(remote: NodeScriptRunner, node: str, script: str, limit: float) -> str:
-    outcome = await remote.transport.run(
-        Command(node, ("sh", "-c", script), CommandEffect.READ, limit, may_repeat=True)
-    )
-    return decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+    return await script_output(remote.transport, node, script, limit=limit, may_repeat=True)
 
 
 async def add_health_check_results(remote: NodeScriptRunner, facts: ClusterFacts) -> ClusterFacts:

@@ -50,6 +50,7 @@ from orchestrator.node.lease import (
 from orchestrator.node.steps import CALLS, step_shell_command, step_timeout_seconds, store_upload_command
 from orchestrator.node.steps import SCRIPT as ACT_SCRIPT
 from orchestrator.node.strip_comments import shorten_script, strip_shell_comments
+from orchestrator.node_call import call_node, script_output
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -261,17 +262,14 @@ class NodeScriptRunner:
             shlex.join(("look_boot", *mounts, "--", *disks)),
         )
         script = "\n".join((*scripts, "which_generation", *calls))
-        outcome = await self.transport.run(
-            Command(node, ("sh", "-c", script), CommandEffect.READ, BOOT_LOOK_TIMEOUT_SECONDS)
-        )
-        text = decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+        text = await script_output(self.transport, node, script, limit=BOOT_LOOK_TIMEOUT_SECONDS)
         return boot_probe.parse_boot_facts(node, text, self._clock(), tuple(client_endpoints(self.config, node)))
 
     async def fetch_resync_counters(self, facts: NodeFacts) -> NodeFacts:
         """Fetch only the counters of a resync that is watched. That needs no fork on an 8.x node. If the node does not
         answer, the facts stay as they are."""
         script = f"{look.SCRIPT}\n{shlex.join(('glance', *self.config.resource))}"
-        outcome = await self.transport.run(Command(facts.name, ("sh", "-c", script), limit=20.0, may_repeat=True))
+        outcome = await call_node(self.transport, facts.name, script, limit=20.0, may_repeat=True)
         if not isinstance(outcome, CommandExited):
             return facts
         return refresh_resync_counters(
@@ -298,17 +296,17 @@ class NodeScriptRunner:
     async def renew_lease(self, node: str, holder: str, epoch: int) -> Outcome:
         """Renew the lease, if it is still ours. A lease that was lost or given back is not taken again."""
         script = "\n".join((self._script, shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), "-", str(epoch)))))
-        return await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.IDEMPOTENT, 20.0))
+        return await call_node(self.transport, node, script, effect=CommandEffect.IDEMPOTENT, limit=20.0)
 
     async def release_lease(self, node: str, holder: str) -> Outcome:
         """Give the lease back."""
         script = "\n".join((self._script, shlex.join(("lease_drop", holder))))
-        return await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.IDEMPOTENT, 20.0))
+        return await call_node(self.transport, node, script, effect=CommandEffect.IDEMPOTENT, limit=20.0)
 
     async def clear_powered_off_marks(self, node: str, others: tuple[str, ...]) -> Outcome:
         """Tell a node that these other ones run again. Beside services no lock manager tells it."""
         script = "\n".join((self._script, shlex.join(("run_again", *others))))
-        return await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.IDEMPOTENT, 20.0))
+        return await call_node(self.transport, node, script, effect=CommandEffect.IDEMPOTENT, limit=20.0)
 
     async def set_maintenance_mark(self, node: str, words: str, mark: str = "maintenance") -> Outcome:
         """Write a mark on the node that tells a supervisor to leave it alone; the words "-" remove the mark.
@@ -316,7 +314,7 @@ class NodeScriptRunner:
         `mark`: "maintenance", or "taken-down", which `orchestrate down` sets and `up` removes. Removing one keeps the
         other."""
         script = "\n".join((self._script, shlex.join(("stand", mark, words))))
-        return await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.IDEMPOTENT, 20.0))
+        return await call_node(self.transport, node, script, effect=CommandEffect.IDEMPOTENT, limit=20.0)
 
     async def run_steps(
         self,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.remote_command import Command
+from orchestrator.node_call import run_program
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, CommandNotSent, OutcomeUnknown, Transport
 
@@ -39,7 +39,7 @@ async def read_system_report(transport: Transport, node: str, resources: tuple[s
     """Each command with its output, and why the report ends early; "" if it is whole. It may hold secrets."""
     parts: list[str] = []
     for line in REPORT_COMMANDS:
-        outcome = await transport.run(Command(node, ("sh", "-c", line, "sh", *resources), limit=COMMAND_SECONDS))
+        outcome = await run_program(transport, node, ("sh", "-c", line, "sh", *resources), limit=COMMAND_SECONDS)
         if isinstance(outcome, CommandNotSent | OutcomeUnknown):
             return "".join(parts), str(outcome)
         end = f"exit {outcome.code}" if isinstance(outcome, CommandExited) else str(outcome)

@@ -9,11 +9,9 @@ from orchestrator.config import Config
 from orchestrator.layers.mount_point_files import parse_mount_point_files
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import printed_by, run_program
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.mount_point import MountPointFiles
 from states.model.per_volume_facts import facts_per_volume
@@ -41,12 +39,8 @@ async def as_found_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> li
             continue
         calls = (shlex.join(("look_hidden_files", mount)) for mount in mounts.values())
         argv = ("sh", "-c", "\n".join((look.SCRIPT, SCRIPT, "which_generation", *calls, "say end 0")))
-        outcome = await remote.transport.run(
-            Command(node.name, argv, CommandEffect.READ, SECONDS_PER_MOUNT * len(mounts))
-        )
-        sections = OutputSections.parse(
-            decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
-        )
+        outcome = await run_program(remote.transport, node.name, argv, limit=SECONDS_PER_MOUNT * len(mounts))
+        sections = OutputSections.parse(printed_by(outcome))
         for name, mount in mounts.items():
             if (files := parse_mount_point_files(sections, mount)) is not None:
                 found.append(_hidden_files_finding(config, node, name, files))

@@ -9,7 +9,8 @@ from attrs import frozen
 
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import run_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -36,10 +37,8 @@ class PowerStatus:
 
 async def query_power_status(remote: NodeScriptRunner, shooter: str, victim: str) -> PowerStatus:
     """Ask each agent of the victim for its status, on another node. Nothing is switched."""
-    outcome = await remote.transport.run(
-        Command(
-            shooter, (FENCE_PATH, "--status", victim), CommandEffect.READ, remote.config.fence_timeout_seconds(victim)
-        )
+    outcome = await run_program(
+        remote.transport, shooter, (FENCE_PATH, "--status", victim), limit=remote.config.fence_timeout_seconds(victim)
     )
     if not isinstance(outcome, CommandExited):
         return PowerStatus(NO_ANSWER_EXIT_CODE, trouble=str(outcome))
@@ -136,8 +135,12 @@ async def _fail_if_victim_still_runs(remote: NodeScriptRunner, before: ClusterFa
     )
     if rebooted or not (now.reachable or now.answers):
         return
-    outcome = await remote.transport.run(
-        Command(shooter, ("rm", "-f", f"{RECORD_PATHS['OFF_FILE']}.{victim}"), CommandEffect.IDEMPOTENT, 20.0)
+    outcome = await run_program(
+        remote.transport,
+        shooter,
+        ("rm", "-f", f"{RECORD_PATHS['OFF_FILE']}.{victim}"),
+        effect=CommandEffect.IDEMPOTENT,
+        limit=20.0,
     )
     kept = (
         ""
@@ -207,7 +210,9 @@ def _does_victim_answer(facts: ClusterFacts, victim: str) -> bool:
 async def _run_fence_script(
     remote: NodeScriptRunner, node: str, word: str, victim: str, limit: float
 ) -> tuple[int, str]:
-    outcome = await remote.transport.run(Command(node, (FENCE_PATH, word, victim), CommandEffect.IDEMPOTENT, limit))
+    outcome = await run_program(
+        remote.transport, node, (FENCE_PATH, word, victim), effect=CommandEffect.IDEMPOTENT, limit=limit
+    )
     if not isinstance(outcome, CommandExited):
         return NO_ANSWER_EXIT_CODE, f"no answer from {node}: {outcome}"
     return (

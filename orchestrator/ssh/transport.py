@@ -190,7 +190,7 @@ class SshTransport:
 
     @asynccontextmanager
     async def stream_bytes(self, command: Command, most: int) -> AsyncIterator[SshByteStream]:
-        """Take a READ command's stdout as bytes, at our own pace. Leaving ends the command on the node (TERM, KILL 5 s
+        """Take a command's stdout as bytes, at our own pace. Leaving ends the command on the node (TERM, KILL 5 s
         later), and so does the end of the connection."""
         node = self._nodes[command.host]
         command = _adapt_to_legacy_node(command, node.target)

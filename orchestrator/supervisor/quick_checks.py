@@ -15,6 +15,7 @@ from attrs import define, field
 
 from orchestrator.config.service import ServiceSection
 from orchestrator.layers.service.health_checks import SMB_PORT, HealthCheck, health_checks_of
+from orchestrator.node_call import run_program
 from orchestrator.remote_command import Command
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, Transport
@@ -85,7 +86,7 @@ class QuickChecks:
             return self._well
         self._smbd_asked_at, self._activity_then = anyio.current_time(), self.activity_of(route.server)
         argv = self._argv(("all_answer",), smbd)
-        outcome = await self.transport.run(Command(route.asker, argv, limit=SMBD_LIMIT_SECONDS, may_repeat=True))
+        outcome = await run_program(self.transport, route.asker, argv, limit=SMBD_LIMIT_SECONDS, may_repeat=True)
         if isinstance(outcome, CommandExited) and outcome.code == 0:
             return self._well
         self._activity_then = None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import cache
 from graphlib import TopologicalSorter
 from pathlib import Path
@@ -130,10 +131,27 @@ def test_only_commands_import_the_lab_and_nothing_imports_a_test():
     assert not wrong
 
 
-def test_the_file_server_calls_nodes_in_one_way():
+BUILD_COMMANDS = {
+    "orchestrator.node_call",
+    "orchestrator.remote_command",
+    # looks and steps
+    "orchestrator.node.script_runner",
+    "orchestrator.node.steps",
+    # streams of lines
+    "orchestrator.node.follow.event_streams",
+    "orchestrator.node.follow.node_follower",
+    "orchestrator.supervisor.quick_checks",
+    # they make a command now, and send it later or several times
+    "orchestrator.abilities.history.on_nodes",
+    "orchestrator.abilities.recovery.node_commands_for_saving",
+    "orchestrator.supervisor.reboot_notes",
+}
+
+
+def test_a_node_is_called_in_one_way():
     """Through `orchestrator.node_call`, or as a step."""
-    own = (path for module, path in modules().items() if module.startswith("orchestrator.file_server."))
-    assert not [path for path in own if "orchestrator.remote_command.Command" in named(path)]
+    building = {module for module, path in modules().items() if re.search(r"(?<![\w.])Command\(", path.read_text())}
+    assert building == BUILD_COMMANDS
 
 
 def test_every_folder_is_a_room():

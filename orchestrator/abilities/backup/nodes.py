@@ -15,8 +15,8 @@ from orchestrator.abilities.backup.on_node.loader import MODULES
 from orchestrator.config import Config
 from orchestrator.config.backup import BackupSection
 from orchestrator.errors import StepFailedError
-from orchestrator.node_call import ask_each, output_of, task_if_gone
-from orchestrator.remote_command import Command, CommandEffect, builtin_command
+from orchestrator.node_call import ask_each, output_of, run_program, task_if_gone
+from orchestrator.remote_command import CommandEffect, builtin_command
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -94,7 +94,9 @@ class BackupNodes:
             **more,
         }
         argv, stdin = ("python3", "-IS", "-X", "utf8", "-c", _source("loader")), json.dumps(request).encode()
-        outcome = await self.transport.run(Command(node, argv, CommandEffect.IDEMPOTENT, CALL_SECONDS, stdin=stdin))
+        outcome = await run_program(
+            self.transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=CALL_SECONDS, stdin=stdin
+        )
         if not isinstance(outcome, CommandExited) or outcome.code:
             code = NOT_FOUND if isinstance(outcome, CommandExited) and outcome.code == NOT_FOUND else 0
             failure = Failure(time.time(), node, Stage.START, code, str(outcome)[-300:])

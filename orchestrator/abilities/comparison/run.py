@@ -13,10 +13,9 @@ from orchestrator.abilities.comparison.parse import parse_node_setup
 from orchestrator.config import Config
 from orchestrator.config.service import full_systemd_unit_name
 from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.remote_command import Command
+from orchestrator.node_call import printed_by, run_program
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
 from states.abilities.comparison.facts import Comparison, NodeSetup
 from states.abilities.comparison.problems import comparison_problems, early_confirmation_problems
@@ -84,11 +83,9 @@ async def compare_served(transport: Transport, config: Config, served: Served) -
 
     async def ask(node: str) -> None:
         argv = ("sh", "-c", _script(config, served, node))
-        outcome = await transport.run(Command(node, argv, limit=LIMIT_SECONDS, stdin=f"{salt}\n".encode()))
+        outcome = await run_program(transport, node, argv, limit=LIMIT_SECONDS, stdin=f"{salt}\n".encode())
         answered = isinstance(outcome, CommandExited)
-        sections = OutputSections.parse(
-            decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
-        )
+        sections = OutputSections.parse(printed_by(outcome))
         why = f"its answer was not complete within {LIMIT_SECONDS:.0f} s" if answered else str(outcome)
         setups[node] = parse_node_setup(node, sections) if sections.whole else NodeSetup(node, unread=(why,))
 

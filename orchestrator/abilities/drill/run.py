@@ -20,7 +20,8 @@ from orchestrator.layers.service import health_checks
 from orchestrator.node.records import format_drill_record
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import call_node, run_program, script_output
+from orchestrator.remote_command import CommandEffect
 from orchestrator.run.fencing import ALL_OFF_EXIT_CODE, query_power_status
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
@@ -211,8 +212,7 @@ class Drill:
             "printf '==asked\\n'",
         )
         limit = health_checks.health_check_limit_seconds(section)
-        outcome = await self.remote.transport.run(Command(standby, ("sh", "-c", "\n".join(lines)), limit=limit))
-        said = decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+        said = await script_output(self.remote.transport, standby, "\n".join(lines), limit=limit)
         route = CheckRoute(service, section.resource, standby, standby)
         found = health_checks.parse_health_check_round(said, section, route)
         if found is None:
@@ -227,8 +227,13 @@ class Drill:
         victim, standby = self.plan.victim, self.plan.standby
         self.watch.show_message(f"{victim} was switched off. Switching it on.")
         limit = self.remote.config.fence_timeout_seconds(victim)
-        command = Command(standby, (FENCE_PATH, "--cycle", victim), CommandEffect.IDEMPOTENT, limit)
-        outcome = await self.remote.transport.run(command)
+        outcome = await run_program(
+            self.remote.transport,
+            standby,
+            (FENCE_PATH, "--cycle", victim),
+            effect=CommandEffect.IDEMPOTENT,
+            limit=limit,
+        )
         if not isinstance(outcome, CommandExited) or outcome.code != 0:
             self.watch.show_message(f"Its fence agent failed: {_last_words(outcome)}\nSwitch {victim} on by hand.")
 
@@ -267,7 +272,7 @@ class Drill:
 
     async def _call(self, node: str, effect: CommandEffect, *words: str) -> Outcome:
         script = "\n".join((SCRIPT, *([] if self.plan.services else [BOTH_SERVE_SCRIPT]), shlex.join(words)))
-        return await self.remote.transport.run(Command(node, ("sh", "-c", script), effect, COMMAND_SECONDS))
+        return await call_node(self.remote.transport, node, script, effect=effect, limit=COMMAND_SECONDS)
 
 
 def _last_words(outcome: Outcome) -> str:

@@ -29,12 +29,11 @@ from orchestrator.config import Config
 from orchestrator.layers.service.health_checks import parse_unit_age_seconds, unit_age_script
 from orchestrator.layers.service.unit_stops import parse_unit_stops, unit_stops_script
 from orchestrator.node.run_health_checks import AGE_LIMIT_SECONDS
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import script_output
 from orchestrator.run.journal import Journal, Record
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker, link_timeout_seconds
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited, Transport
+from orchestrator.transport import Transport
 from states.abilities.history.periods import start_of_open_outage
 from states.abilities.history.records import (
     SIGN_ON_NODE_SECONDS,
@@ -230,8 +229,7 @@ class HistoryRecorder:
 
     async def _ask_node(self, node: str, script: str) -> str:
         """Empty if the node does not answer."""
-        outcome = await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, AGE_LIMIT_SECONDS))
-        return decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else ""
+        return await script_output(self.transport, node, script, limit=AGE_LIMIT_SECONDS)
 
     async def _sign_forever(self) -> None:
         while True:

@@ -7,7 +7,8 @@ import os
 from pathlib import Path
 
 from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER, NODE_UNIT
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import run_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited, CommandNotSent, Transport
 
@@ -36,7 +37,7 @@ async def send_from_node(
 ) -> dict[str, str | None] | str:
     """For each channel, why it has failed, or None. A text instead says why the node has tried nothing."""
     argv = ("sh", "-c", SCRIPT, "sh", "--severity", severity, *channels)
-    outcome = await transport.run(Command(node, argv, CommandEffect.IDEMPOTENT, LIMIT_SECONDS))
+    outcome = await run_program(transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=LIMIT_SECONDS)
     if isinstance(outcome, CommandNotSent):
         return str(outcome)
     if not isinstance(outcome, CommandExited):

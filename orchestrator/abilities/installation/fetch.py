@@ -13,7 +13,7 @@ from orchestrator.abilities.installation.settings import FILE_KEYS, HEADING, SSH
 from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER
 from orchestrator.durable_files import write_atomically
 from orchestrator.errors import ConfigError
-from orchestrator.remote_command import Command
+from orchestrator.node_call import run_program
 from orchestrator.transport import CommandExited, Transport
 
 KEYS_OF_NODE = {"[cluster]": {"journal"}, "[ssh]": SSH_KEYS - {"user"}}
@@ -23,7 +23,7 @@ async def fetch_config(transport: Transport, found: FileInForce, path: Path) -> 
     """Write it to `path`, and the files beside it. None is overwritten. Raises ConfigError."""
     files = {}
     for name, mode in _named_files(found):
-        outcome = await transport.run(Command(found.node, ("base64", str(NODE_FOLDER / name))))
+        outcome = await run_program(transport, found.node, ("base64", str(NODE_FOLDER / name)))
         if not isinstance(outcome, CommandExited) or outcome.code:
             raise ConfigError(f"{NODE_FOLDER / name} cannot be read on {found.node}: {outcome}")
         files[path.parent / name] = base64.b64decode(outcome.stdout), mode

@@ -20,7 +20,8 @@ from orchestrator.config.digest import config_digest, digest_with_secrets
 from orchestrator.config.mask_secrets import line_with_secrets_masked
 from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER
 from orchestrator.config.without_secrets import COMMAND_KEYS
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import call_node, run_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.redact import HIDDEN
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited, Transport
@@ -77,7 +78,7 @@ async def read_file_in_force(config: Config, transport: Transport) -> FileInForc
     releases: dict[str, str] = {}
 
     async def ask(node: str) -> None:
-        outcome = await transport.run(Command(node, ("sh", "-c", READ)))
+        outcome = await call_node(transport, node, READ)
         if isinstance(outcome, CommandExited):
             group.cancel_scope.deadline = anyio.current_time() + SECOND_NODE_SECONDS
             release, _, rest = outcome.stdout.decode(errors="replace").partition("\n")
@@ -116,7 +117,7 @@ async def record_author(config: Config, transport: Transport, node: str, before:
     last, with_secrets = before.applied if before else Applied(), digest_with_secrets(config)
     applied = last if last.is_of(config) else Applied(last.number + 1, config_digest(config), author_of(config), now)
     words = (with_secrets, json.dumps(asdict(evolve(applied, with_secrets=with_secrets))))
-    outcome = await transport.run(Command(node, ("sh", "-c", WRITE, "sh", *words), CommandEffect.IDEMPOTENT))
+    outcome = await run_program(transport, node, ("sh", "-c", WRITE, "sh", *words), effect=CommandEffect.IDEMPOTENT)
     return "" if isinstance(outcome, CommandExited) and not outcome.code else str(outcome)
 
 

@@ -16,7 +16,8 @@ from orchestrator.abilities.placing.on_node import Action, Reason
 from orchestrator.abilities.placing.rights import AccountNumbers, SavedRights
 from orchestrator.config.share import HIDDEN_FOLDERS, STATE_FOLDER
 from orchestrator.errors import StepFailedError
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import run_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
 
@@ -96,7 +97,7 @@ async def _call(transport: Transport, node: str, request: dict[str, Any], data: 
     limit = CALL_SECONDS + 3 * read // SLOWEST_BYTES_PER_SECOND + len(data) // SLOWEST_LINK_BYTES_PER_SECOND
     effect = CommandEffect.READ if request["call"] in ("describe", "preview") else CommandEffect.IDEMPOTENT
     argv, stdin = ("python3", "-IS", "-X", "utf8", "-c", _program()), json.dumps(request).encode() + b"\n" + data
-    outcome = await transport.run(Command(node, argv, effect, limit, stdin=stdin))
+    outcome = await run_program(transport, node, argv, effect=effect, limit=limit, stdin=stdin)
     if isinstance(outcome, CommandExited) and outcome.code == COMMAND_NOT_FOUND:
         raise StepFailedError(f"{node} has no python3.\n  Install Python 3.7 or later there. Then type the same again")
     if isinstance(outcome, CommandExited) and outcome.code == 0:

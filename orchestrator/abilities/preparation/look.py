@@ -19,11 +19,10 @@ from orchestrator.layers.profiles import expected_stack
 from orchestrator.layers.setup.parse import missing_programs
 from orchestrator.node import look
 from orchestrator.node.script_runner import LOOK_TIMEOUT_SECONDS
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import script_output
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited, Transport
+from orchestrator.transport import Transport
 from states.abilities.preparation.plan import plan_preparation
 from states.abilities.preparation.steps import ServerFacts
 from states.model.distributions import DEBIAN, PACKAGES, Distribution, parse_os_release, program_providing_unit
@@ -40,8 +39,7 @@ async def ask_servers(
 
     async def ask(node: str) -> None:
         script = f"{SCRIPT}\nwhich_generation\n{shlex.join(calls[node])}"
-        outcome = await transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, LOOK_TIMEOUT_SECONDS))
-        said = OutputSections.parse(decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else "")
+        said = OutputSections.parse(await script_output(transport, node, script, limit=LOOK_TIMEOUT_SECONDS))
         head = dict(line.partition(" ")[::2] for line in (said.get("node") or "").splitlines())
         if said.whole and head.get("hostname") == node and not (needs_root and "user" in head):
             answers[node] = said

@@ -14,23 +14,22 @@ from functools import partial
 import anyio
 from attrs import define, evolve, frozen
 
-from orchestrator.abilities.recovery.freeze import FREEZE_SECONDS, WHEN_LESS_BUSY, NodeShell, failure, while_frozen
+from orchestrator.abilities.recovery.freeze import FREEZE_SECONDS, WHEN_LESS_BUSY, while_frozen
 from orchestrator.abilities.recovery.freeze import SCRIPT as FREEZE_SCRIPT
 from orchestrator.abilities.recovery.node_disk import SCRIPT as FILES_SCRIPT
 from orchestrator.abilities.recovery.node_disk import (
     CannotInspectError,
     NodeDisk,
-    describe_outcome,
     lv_name_from_dm_name,
     parse_mount_list,
 )
 from orchestrator.abilities.recovery.save_request import volume_numbers
-from orchestrator.errors import LeaseHeldError, OrchestrateError, RefusedError, StepFailedError
+from orchestrator.errors import LeaseHeldError, OrchestrateError, RefusedError, StepFailedError, failure
 from orchestrator.node import look
 from orchestrator.node.lease import is_holder_dead
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import ask_each
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import NodeShell, ask_each, call_node, complaint_of, run_program, stream_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -161,7 +160,7 @@ class BackupNode:
             await anyio.sleep(RENEW_SECONDS)
             if self.has_begun:
                 renew = ("sh", "-c", self._script("renew"))
-                await self.remote.transport.run(Command(self.node, renew, CommandEffect.IDEMPOTENT, 10.0))
+                await run_program(self.remote.transport, self.node, renew, effect=CommandEffect.IDEMPOTENT, limit=10.0)
 
     async def end(self) -> None:
         """Thaw, stop the command, and remove the snapshots. Raises StepFailedError."""
@@ -438,12 +437,13 @@ async def _run_command(
     remote: NodeScriptRunner, view: ConsistentView, command: tuple[str, ...], write: Callable[[bytes], Awaitable[None]]
 ) -> CommandExited:
     argv = ("sh", "-c", RUN_IN_FOLDER, "orchestrate backup", view.folder, *command)
-    call = Command(view.node, argv, CommandEffect.READ, COMMAND_TIMEOUT_SECONDS)
-    async with remote.transport.stream_bytes(call, 1 << 62) as output:
+    async with stream_program(
+        remote.transport, view.node, argv, CommandEffect.IDEMPOTENT, COMMAND_TIMEOUT_SECONDS
+    ) as output:
         async for piece in output:
             await write(piece)
     if not isinstance(output.outcome, CommandExited):
-        seen = describe_outcome(output.outcome)
+        seen = complaint_of(output.outcome)
         raise failure(f"The command on {view.node} did not come to its end", seen, "type the same again")
     return output.outcome
 
@@ -465,6 +465,6 @@ async def find_abandoned_snapshots(remote: NodeScriptRunner, node: str) -> list[
         for word in (name, volume.disk)
     ]
     script = f"{FIND_ABANDONED}\n{shlex.join(('find_abandoned', SNAPSHOT_SUFFIX, *words))}"
-    outcome = await remote.transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ))
+    outcome = await call_node(remote.transport, node, script)
     said = decode_and_sanitize(outcome.stdout).splitlines() if isinstance(outcome, CommandExited) else []
     return [name for name in config.resource if name in said]

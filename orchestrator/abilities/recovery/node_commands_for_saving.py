@@ -21,6 +21,7 @@ from orchestrator.abilities.recovery.save_request import SaveRequest
 from orchestrator.errors import RefusedError
 from orchestrator.node import look, steps
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import call_node, run_program, stream_program
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -99,7 +100,7 @@ async def flush_and_read_survivor_extents(remote: NodeScriptRunner, request: Sav
         request.resource,
     )
     doing = f"reading what {node} changed of {request.volume_name}"
-    outcome = await remote.transport.run(Command(node, argv, CommandEffect.IDEMPOTENT, DUMP_SECONDS))
+    outcome = await run_program(remote.transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=DUMP_SECONDS)
     said = stdout_or_raise(outcome, doing)
     changed = await _changed_blocks_from_dump(remote, request, node, said)
     if re.search("^unwritten$", said, re.MULTILINE):
@@ -132,8 +133,8 @@ async def _changed_blocks_from_dump(
 async def _fetch_metadata_dump(remote: NodeScriptRunner, request: SaveRequest, node: str) -> MetadataDump:
     doing = f"fetching the metadata of {request.volume_name} from {node}"
     packed = bytearray()
-    command = Command(node, ("cat", f"/run/orchestrate/dump-{request.volume_key}.gz"), CommandEffect.READ, DUMP_SECONDS)
-    async with remote.transport.stream_bytes(command, MAX_DUMP_BYTES) as pulled:
+    argv = "cat", f"/run/orchestrate/dump-{request.volume_key}.gz"
+    async with stream_program(remote.transport, node, argv, CommandEffect.READ, DUMP_SECONDS, MAX_DUMP_BYTES) as pulled:
         async for data in pulled:
             packed += data
     stdout_or_raise(pulled.outcome, doing)
@@ -160,8 +161,10 @@ async def upload_block_list(remote: NodeScriptRunner, request: SaveRequest, node
     text = extents.to_text().encode()
     sum_ = hashlib.sha256(text).hexdigest()
     script = _script_with_call(request, node, ["keep_list", request.resource, sum_])
-    command = Command(node, ("sh", "-c", script), CommandEffect.IDEMPOTENT, 60.0, stdin=text)
-    stdout_or_raise(await remote.transport.run(command), f"sending the list of blocks to {node}")
+    stdout_or_raise(
+        await call_node(remote.transport, node, script, effect=CommandEffect.IDEMPOTENT, limit=60.0, stdin=text),
+        f"sending the list of blocks to {node}",
+    )
     return sum_
 
 
@@ -274,7 +277,7 @@ def _shell_call_text(request: SaveRequest, node: str, words: list[str]) -> str:
 async def _run_script(
     remote: NodeScriptRunner, node: str, script: str, effect: CommandEffect, limit: float, doing: str
 ) -> str:
-    return stdout_or_raise(await remote.transport.run(Command(node, ("sh", "-c", script), effect, limit)), doing)
+    return stdout_or_raise(await call_node(remote.transport, node, script, effect=effect, limit=limit), doing)
 
 
 def stdout_or_raise(outcome: Outcome | None, doing: str) -> str:

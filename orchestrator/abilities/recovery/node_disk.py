@@ -37,7 +37,8 @@ from orchestrator.abilities.recovery.save_request import drbdadm_volume_name, vo
 from orchestrator.config.resource_on_node import VolumePlacement
 from orchestrator.errors import StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import run_program, stream_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Outcome, OutcomeUnknown, TransportFailure
@@ -141,8 +142,15 @@ class NodeDisk:
     async def run_shell_function(self, call: tuple[str, ...], limit: float = 60.0, stdin: bytes | None = None) -> bytes:
         """Run a function of `files.sh`, and return what it prints. Raises CannotInspectError if the function fails, and
         StepFailedError if the node cannot be asked."""
-        command = Command(self.node, shell_function_argv(call), CommandEffect.IDEMPOTENT, limit, stdin=stdin)
-        return self._stdout_or_raise(call[0], await self.remote.transport.run(command))
+        outcome = await run_program(
+            self.remote.transport,
+            self.node,
+            shell_function_argv(call),
+            effect=CommandEffect.IDEMPOTENT,
+            limit=limit,
+            stdin=stdin,
+        )
+        return self._stdout_or_raise(call[0], outcome)
 
     async def pull_large_output(self, call: tuple[str, ...], limit: float) -> bytes:
         """Run a function of `files.sh` whose output can be large, and return that output. An ordinary answer is limited
@@ -153,8 +161,8 @@ class NodeDisk:
 
     async def _pull_into_file(self, call: tuple[str, ...], limit: float, file: IO[bytes], most: int) -> None:
         last = b""
-        async with self.remote.transport.stream_bytes(
-            Command(self.node, shell_function_argv(call), CommandEffect.READ, limit), most
+        async with stream_program(
+            self.remote.transport, self.node, shell_function_argv(call), CommandEffect.READ, limit, most
         ) as pulled:
             async for piece in pulled:
                 file.write(piece)
@@ -164,9 +172,11 @@ class NodeDisk:
 
     async def download(self, call: tuple[str, ...], take: Callable[[bytes], Awaitable[object]]) -> None:
         """Hand what a function prints to `take`, as long as it goes on. Raises as `run_shell_function`."""
-        command = Command(self.node, shell_function_argv(call), CommandEffect.READ, 365 * 86400.0)
+        argv = shell_function_argv(call)
         with anyio.move_on_after(SILENCE_SECONDS) as silence:
-            async with self.remote.transport.stream_bytes(command, 1 << 62) as pulled:
+            async with stream_program(
+                self.remote.transport, self.node, argv, CommandEffect.READ, 365 * 86400.0
+            ) as pulled:
                 async for piece in pulled:
                     await take(piece)
                     silence.deadline = anyio.current_time() + SILENCE_SECONDS

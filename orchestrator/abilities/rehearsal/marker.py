@@ -12,7 +12,8 @@ from attrs import define
 
 from orchestrator.config import Config
 from orchestrator.config.share import STATE_FOLDER
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import run_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, Transport
 from states.abilities.rehearsal.facts import FailedTrial
@@ -67,5 +68,5 @@ class MarkerComparer:
 
     async def _ask(self, node: str, *call: str) -> list[str]:
         argv = ("sh", "-c", f"{read_scripts('abilities/rehearsal/marker.sh')}\n{shlex.join(call)}")
-        outcome = await self.transport.run(Command(node, argv, CommandEffect.IDEMPOTENT, LIMIT_SECONDS))
+        outcome = await run_program(self.transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=LIMIT_SECONDS)
         return outcome.stdout.decode(errors="replace").split() if isinstance(outcome, CommandExited) else []

@@ -16,7 +16,8 @@ from orchestrator.layers.layer_driver_types import Call
 from orchestrator.node import look, next_kernel
 from orchestrator.node.redacting_transport import SecretRedactor
 from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import call_node, run_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import BUSY_LINE
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -81,7 +82,7 @@ class TrialRunner:
     async def _next_kernel(self, node: str) -> str:
         """Return the release of the kernel that the node boots next; "" if the node did not report it."""
         script = f"{look.SCRIPT}\n{next_kernel.SCRIPT}\nlook_next_kernel ''"
-        outcome = await self.transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, LIMIT_SECONDS))
+        outcome = await call_node(self.transport, node, script, limit=LIMIT_SECONDS)
         found = next_kernel.parse_next_kernel(node, _printed(outcome))
         return "" if found is None else found.release
 
@@ -89,7 +90,7 @@ class TrialRunner:
         mounts = "\n".join(one.mount for one in self.config.service.values() if one.mount)
         lines = (_functions(), f"replicated={shlex.quote(mounts)}", "which_generation", *map(shlex.join, calls))
         argv = ("sh", "-c", "\n".join(lines))
-        return await self.transport.run(Command(node, argv, CommandEffect.IDEMPOTENT, limit))
+        return await run_program(self.transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=limit)
 
     def _last_words(self, said: str) -> str:
         lines = [" ".join(line.split()).rstrip(".") for line in said.splitlines() if line.strip()]

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import anyio
 
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import run_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.node_records import RECORD_PATHS
 from states.abilities.rehearsal.problems import doubt_about_next_boot, doubt_about_take_over
 from states.model.facts import ClusterFacts
@@ -26,4 +29,6 @@ async def rehearse_now(remote: NodeScriptRunner, nodes: list[str]) -> None:
     argv = ("sh", "-c", ASK_AND_WAIT, RECORD_PATHS["REHEARSAL_WANTED_FILE"])
     async with anyio.create_task_group() as group:
         for node in nodes:
-            group.start_soon(remote.transport.run, Command(node, argv, CommandEffect.IDEMPOTENT, WAIT_SECONDS))
+            group.start_soon(
+                partial(run_program, remote.transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=WAIT_SECONDS)
+            )

@@ -6,9 +6,10 @@ import secrets
 
 from attrs import evolve, frozen
 
-from orchestrator.abilities.recovery.freeze import NodeShell, failure
 from orchestrator.abilities.speed import parse
 from orchestrator.config import Config
+from orchestrator.errors import failure
+from orchestrator.node_call import NodeShell
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.abilities.speed.limits import ROUND_TRIPS_PER_WRITE, Load

@@ -7,11 +7,11 @@ from collections.abc import Mapping, Sequence
 
 import anyio
 
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import script_output
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited, Transport
+from orchestrator.transport import Transport
 
 SCRIPT = read_scripts("abilities/symptoms/look.sh")
 LIMIT_SECONDS = 20.0
@@ -25,8 +25,7 @@ async def ask_node(
     if not calls:
         return OutputSections()
     script = "\n".join((SCRIPT, *map(shlex.join, calls), "end_symptoms"))
-    outcome = await transport.run(Command(node, ("sh", "-c", script), effect, LIMIT_SECONDS))
-    sections = OutputSections.parse(decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else "")
+    sections = OutputSections.parse(await script_output(transport, node, script, effect=effect, limit=LIMIT_SECONDS))
     return sections if sections.whole else OutputSections()
 
 

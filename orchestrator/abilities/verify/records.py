@@ -12,7 +12,8 @@ from attrs import asdict, evolve
 from orchestrator.errors import StepFailedError
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import call_node
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -59,7 +60,7 @@ async def _run_on_nodes(
     answers = {}
 
     async def run(node: str) -> None:
-        outcome = await remote.transport.run(Command(node, ("sh", "-c", f"{SCRIPT}\n{shlex.join(call)}"), effect, 20.0))
+        outcome = await call_node(remote.transport, node, f"{SCRIPT}\n{shlex.join(call)}", effect=effect, limit=20.0)
         sections = (
             OutputSections.parse(decode_and_sanitize(outcome.stdout)) if isinstance(outcome, CommandExited) else None
         )

@@ -16,8 +16,7 @@ from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import task_after_failure
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import call_node, task_after_failure
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
@@ -292,7 +291,7 @@ def _combine_volume_results(volumes: list[VerifyLogResult]) -> VerifyLogResult:
 
 async def _run_verify_script(remote: NodeScriptRunner, node: str, call: tuple[str, ...]) -> Outcome:
     script = "\n".join((look.SCRIPT, SCRIPT, "which_generation", shlex.join(call)))
-    return await remote.transport.run(Command(node, ("sh", "-c", script), CommandEffect.READ, 20.0))
+    return await call_node(remote.transport, node, script, limit=20.0)
 
 
 def _stdout_or_refuse(outcome: Outcome, node: str) -> str:

@@ -6,12 +6,12 @@ import re
 
 from attrs import evolve
 
-from orchestrator.abilities.recovery.freeze import NodeShell
 from orchestrator.abilities.versions.files import volume_of_disk
 from orchestrator.abilities.versions.reports import SCRIPT
 from orchestrator.abilities.versions.take import node_shell
 from orchestrator.config import Config
 from orchestrator.config.validate_versions import versioned_resource
+from orchestrator.node_call import NodeShell
 from orchestrator.run.rolling_job import NodeWork, Work, WorkOnNode
 from orchestrator.transport import Transport
 from states.abilities.versions.layout import BackingVolume

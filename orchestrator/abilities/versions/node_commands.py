@@ -8,12 +8,10 @@ from typing import Any
 
 import anyio
 
-from orchestrator.abilities.recovery.freeze import failure
-from orchestrator.abilities.recovery.node_disk import describe_outcome
 from orchestrator.abilities.versions import places
-from orchestrator.errors import StepFailedError
-from orchestrator.node_call import ask_each
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.errors import StepFailedError, failure
+from orchestrator.node_call import ask_each, complaint_of, stream_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize, sanitize_text
 from orchestrator.transport import CommandExited, Transport
 
@@ -33,12 +31,13 @@ async def run_on_node(
 ) -> Any:
     """Run the command `word` of `on_node.py` on a node, and return its result. Raises StepFailedError, which says that
     the node could not `what`. `reword` gets the node's error."""
-    # only such a command can be streamed. Each of these can be repeated
-    command = Command(node, (*places.ON_NODE, word, json.dumps(request)), CommandEffect.READ, LIMIT_SECONDS)
+    argv = *places.ON_NODE, word, json.dumps(request)
+    only_reads = word == "history" or request.get("writes") is False
+    effect = CommandEffect.READ if only_reads else CommandEffect.IDEMPOTENT
     last: dict[str, Any] = {}
     rest = b""
     with anyio.move_on_after(SILENCE_SECONDS) as silence:
-        async with transport.stream_bytes(command, 1 << 62) as output:
+        async with stream_program(transport, node, argv, effect, LIMIT_SECONDS) as output:
             async for piece in output:
                 silence.deadline = anyio.current_time() + SILENCE_SECONDS
                 *lines, rest = (rest + piece).split(b"\n")
@@ -54,7 +53,7 @@ async def run_on_node(
     elif isinstance(output.outcome, CommandExited):
         seen = decode_and_sanitize(output.outcome.stderr).strip().rpartition("\n")[2] or f"exit {output.outcome.code}"
     else:
-        seen = describe_outcome(output.outcome)
+        seen = complaint_of(output.outcome)
     raise failure(f"{node} could not {what}", seen, "type `orchestrate up`, and then the same again")
 
 

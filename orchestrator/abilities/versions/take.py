@@ -13,15 +13,15 @@ import anyio
 from attrs import frozen
 
 from orchestrator.abilities.recovery.backup import look_again
-from orchestrator.abilities.recovery.freeze import FREEZE_SECONDS, WHEN_LESS_BUSY, NodeShell, failure, while_frozen
+from orchestrator.abilities.recovery.freeze import FREEZE_SECONDS, WHEN_LESS_BUSY, while_frozen
 from orchestrator.abilities.recovery.freeze import SCRIPT as FREEZE_SCRIPT
 from orchestrator.abilities.versions import places
 from orchestrator.abilities.versions.reports import read_reports
 from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.config.validate_versions import versioned_resource
-from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.errors import RefusedError, StepFailedError, failure
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import ask_each
+from orchestrator.node_call import NodeShell, ask_each
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.abilities.versions.schedule import is_due

@@ -11,7 +11,7 @@ from orchestrator.config import Config
 from orchestrator.drbd.adopt.fill_config_from_nodes import complete_config_from_surveys
 from orchestrator.drbd.adopt.node_survey import SCRIPT, NodeSurvey, parse_node_survey
 from orchestrator.errors import ConfigError, RefusedError
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import call_node
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
 from states.model.goal import RefusalKind, Refused
@@ -38,7 +38,7 @@ async def survey_nodes(
     answers = SurveyResults()
 
     async def survey_one_node(name: str, scope: anyio.CancelScope) -> None:
-        outcome = await transport.run(Command(name, ("sh", "-c", SCRIPT), CommandEffect.READ, SURVEY_TIMEOUT_SECONDS))
+        outcome = await call_node(transport, name, SCRIPT, limit=SURVEY_TIMEOUT_SECONDS)
         survey = (
             parse_node_survey(name, decode_and_sanitize(outcome.stdout)) if isinstance(outcome, CommandExited) else None
         )

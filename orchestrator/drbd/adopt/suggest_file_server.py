@@ -19,13 +19,12 @@ from orchestrator.drbd.adopt.node_survey import NodeSurvey
 from orchestrator.drbd.adopt.suggest_services import split_device_mapper_name
 from orchestrator.layers.own_files import CorosyncConf, parse_corosync_conf
 from orchestrator.node import look
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import script_output
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.text.write_toml import toml_key, toml_value
-from orchestrator.transport import CommandExited, Transport
+from orchestrator.transport import Transport
 
 SCRIPT = "\n".join(
     (
@@ -70,8 +69,7 @@ async def survey_file_server(transport: Transport, surveys: Mapping[str, NodeSur
     answers = {}
 
     async def ask(node: str) -> None:
-        outcome = await transport.run(Command(node, ("sh", "-c", SCRIPT), CommandEffect.READ, 90.0))
-        said = OutputSections.parse(decode_and_sanitize(outcome.stdout) if isinstance(outcome, CommandExited) else "")
+        said = OutputSections.parse(await script_output(transport, node, SCRIPT, limit=90.0))
         if said.whole:
             answers[node] = said
 

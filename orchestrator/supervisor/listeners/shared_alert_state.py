@@ -12,7 +12,8 @@ import anyio
 from attrs import define, field
 
 from orchestrator.durable_files import write_atomically
-from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.node_call import call_node, run_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import CommandExited, Transport
 
@@ -89,7 +90,7 @@ class SharedAlertState:
 
     async def _read(self, node: str) -> bool:
         """Read a node's list, and adopt it if it is newer than ours. Returns whether the node has answered."""
-        outcome = await self.transport.run(Command(node, ("cat", ON_NODE), CommandEffect.READ, FETCH_SECONDS))
+        outcome = await run_program(self.transport, node, ("cat", ON_NODE), limit=FETCH_SECONDS)
         if not isinstance(outcome, CommandExited) or outcome.code not in (0, 1):  # 1: it has no list
             return False
         head, _, content = outcome.stdout.partition(b"\n")
@@ -104,8 +105,7 @@ class SharedAlertState:
     async def _store(self, node: str) -> bool:
         """Write our list to a node. Returns whether that succeeded."""
         ours = self._number, self._content
-        command = Command(node, ("sh", "-c", STORE), CommandEffect.IDEMPOTENT, stdin=b"%d\n%s" % ours)
-        outcome = await self.transport.run(command)
+        outcome = await call_node(self.transport, node, STORE, effect=CommandEffect.IDEMPOTENT, stdin=b"%d\n%s" % ours)
         if not isinstance(outcome, CommandExited) or outcome.code != 0:
             return False
         self._on_nodes[node] = ours
