@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-NODE_FOLDER = Path("/etc/orchestrate/node")
+from orchestrator.text.node_parts import PLACES
+
+NODE_FOLDER = Path(PLACES["SETTINGS_FOLDER"])
 NODE_CONFIG = NODE_FOLDER / "cluster.toml"
 NODE_JOURNALS = Path("/var/lib/orchestrate/supervisor")
-NODE_UNIT = "orchestrate-node"
-STEPS_UNIT = "orchestrate-steps"
+NODE_UNIT = PLACES["SUPERVISOR_UNIT"]
+STEPS_UNIT = PLACES["STEPS_UNIT"]

@@ -8,8 +8,9 @@ from collections.abc import Mapping
 from attrs import frozen
 
 from orchestrator.config import Config
+from orchestrator.text.node_parts import PLACES
 
-COROSYNC_CONF, OUR_SHARES = "/etc/corosync/corosync.conf", "/etc/samba/orchestrate.conf"
+COROSYNC_CONF, OUR_SHARES = "/etc/corosync/corosync.conf", PLACES["SHARES_CONF"]
 
 
 @frozen

@@ -5,7 +5,9 @@ from __future__ import annotations
 
 from textwrap import indent
 
-FENCE_PATH = "/usr/local/sbin/orchestrate-fence"
+from orchestrator.text.node_parts import PLACES
+
+FENCE_PATH = PLACES["FENCE_PROGRAM"]
 """The program that switches a node off, where DRBD, dlm_controld and fenced are told to find it."""
 GENERATED_FILE_NOTICE = "written by orchestrate from cluster.toml; `orchestrate plan` shows any difference"
 

@@ -22,6 +22,7 @@ from orchestrator.config.export import ExportSection
 from orchestrator.config.key_descriptions import describe_section
 from orchestrator.config.section_introspection import section_classes_by_heading
 from orchestrator.config.share import ShareSection
+from orchestrator.text.node_parts import NODE_PARTS
 from orchestrator.text.write_toml import toml_value
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.model import distributions
@@ -59,6 +60,7 @@ SECTIONS = {
 SOURCES = [path for room in ("states", "orchestrator", "fixtures/lab") for path in sorted((ROOT / room).rglob("*.py"))]
 LIST_OF_KEYS = re.compile(r"(^<!-- keys: .*? -->\n)(.*)", re.MULTILINE | re.DOTALL)
 TABLE_OF_NAMES = re.compile(r"(?<=^<!-- names -->\n).*?(?=^<!-- end -->$)", re.MULTILINE | re.DOTALL)
+TABLE_OF_PARTS = re.compile(r"(?<=^<!-- parts -->\n).*?(?=^<!-- end -->$)", re.MULTILINE | re.DOTALL)
 TABLE_OF_LAYERS = re.compile(r"(?<=^<!-- layers -->\n).*?(?=^<!-- end -->$)", re.MULTILINE | re.DOTALL)
 
 
@@ -278,7 +280,23 @@ def test_the_table_of_names_is_the_data() -> None:
     )
 
 
+def parts_table() -> str:
+    """What is on a node, as the page shows it."""
+    lines = ["", "| with | path or unit | |", "|---|---|---|"]
+    for owner, parts in NODE_PARTS.items():
+        for part in parts:
+            place = part.place if part.place.startswith("/") else f"{part.place}.service"
+            lines.append(f"| {owner if part is parts[0] else ''} | `{place}` | {part.purpose} |")
+    return "\n".join((*lines, "", ""))
+
+
+def test_the_table_of_what_is_on_a_node_is_the_data() -> None:
+    assert TABLE_OF_PARTS.findall((DOCS / "two-servers.md").read_text()) == [parts_table()], "it is old: make docs"
+
+
 if __name__ == "__main__":
+    parts = DOCS / "two-servers.md"
+    parts.write_text(TABLE_OF_PARTS.sub(parts_table(), parts.read_text()))
     for name, specs in PAGES_OF_LAYERS.items():
         page = DOCS / name
         page.write_text(TABLE_OF_LAYERS.sub(layer_table(specs).replace("\\", r"\\"), page.read_text()))

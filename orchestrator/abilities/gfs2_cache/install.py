@@ -9,6 +9,7 @@ from orchestrator.config import Config
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
+from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts
@@ -16,7 +17,7 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, advise_repair
 
 CACHE_LIMIT_NOT_APPLIED = ProblemKind("cache-limit-not-applied", Severity.NOTICE)
-UNIT, PROGRAM_PATH = "orchestrate-gfs2-cache.service", "/etc/orchestrate/limit-gfs2-cache"
+UNIT, PROGRAM_PATH = f"{PLACES['CACHE_UNIT']}.service", PLACES["CACHE_PROGRAM"]
 LIMIT_SECONDS = 90.0
 FIRST_SLOW_LINUX = (6, 10)
 SCRIPT = f"unit={UNIT} unit_path=/etc/systemd/system/{UNIT} PROGRAM_PATH={PROGRAM_PATH}\n"

@@ -6,11 +6,12 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from orchestrator.config.on_node_paths import NODE_FOLDER
+from orchestrator.text.node_parts import PLACES
 from orchestrator.text.node_records import RUN, STATE
 
-UNIT = "orchestrate-versions"
+UNIT = PLACES["VERSIONS_UNIT"]
 SETTINGS_FILE = NODE_FOLDER / "versions.json"
-PROGRAM = "/usr/local/lib/orchestrate/orchestrate"
+PROGRAM = f"{PLACES['PROGRAM_FOLDER']}/orchestrate"
 ON_NODE = (PROGRAM, "--module", "orchestrator.abilities.versions.on_node")
 MOUNTS_DIR = Path("/run/orchestrate-versions")
 """/NAME/@GMT-TIME. smbd enters it as the client's user, so it is not in the folder of our records."""

@@ -10,11 +10,12 @@ from collections.abc import Iterator
 from orchestrator.config import Config, replication_address
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
+from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
 
 CTDB_CONF, CTDB_NODES = "/etc/ctdb/ctdb.conf", "/etc/ctdb/nodes"
-EVENT_SCRIPT = "/etc/ctdb/events/legacy/08.orchestrate.script"
-SCRIPTS_HOOK = "/etc/ctdb/rc.local.d/orchestrate"
+EVENT_SCRIPT = PLACES["CTDB_EVENT_SCRIPT"]
+SCRIPTS_HOOK = PLACES["CTDB_HOOK"]
 UNIT_DROP_IN = f"# {GENERATED_FILE_NOTICE}\n[Service]\nExecStopPost=-{EVENT_SCRIPT} ended\n"
 INTERFACE_OPTIONS = f"""\
 # {GENERATED_FILE_NOTICE}
@@ -111,9 +112,9 @@ def ctdb_files(config: Config, node: str) -> Iterator[NodeFile]:
     if runs_ctdb(config, node) and config.samba.addresses:
         # ctdb's own list needs the node's interfaces. This one makes a change wait for --apply-config.
         wished = join_nonempty_lines(*sorted(wished_addresses(config)), config.samba.interface)
-        yield NodeFile("/etc/ctdb/orchestrate.addresses", wished)
+        yield NodeFile(PLACES["CTDB_ADDRESSES"], wished)
         yield NodeFile("/etc/ctdb/events/legacy/10.interface.options", INTERFACE_OPTIONS)
         yield NodeFile(EVENT_SCRIPT, render_event_script(config), "0755", ours=True)
         hook = join_nonempty_lines(f"# {GENERATED_FILE_NOTICE}", read_scripts("file_server/ctdb/spare_monitors.sh"))
         yield NodeFile(SCRIPTS_HOOK, hook, "0755", ours=True)
-        yield NodeFile("/etc/systemd/system/ctdb.service.d/orchestrate.conf", UNIT_DROP_IN, ours=True)
+        yield NodeFile(PLACES["CTDB_DROP_IN"], UNIT_DROP_IN, ours=True)

@@ -8,10 +8,11 @@ from xml.sax.saxutils import escape
 
 from orchestrator.config import Config
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
+from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import PACKAGE
 
-UNIT = "orchestrate-announce"
-FOLDER, RUN_FOLDER, UNIT_PATH = f"/etc/{UNIT}", f"/run/{UNIT}", f"/etc/systemd/system/{UNIT}.service"
+UNIT = PLACES["ANNOUNCE_UNIT"]
+FOLDER, RUN_FOLDER, UNIT_PATH = PLACES["ANNOUNCE_FOLDER"], f"/run/{UNIT}", f"/etc/systemd/system/{UNIT}.service"
 AVAHI_CONF = """\
 [server]
 host-name={name}

@@ -15,16 +15,17 @@ from orchestrator.config.share import STATE_FOLDER
 from orchestrator.config.validate_exports import HOST_NAMES
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
+from orchestrator.text.node_parts import PLACES
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.read_shell_scripts import read_scripts
 
-EXPORTS, SERVER = "/etc/exports.d/orchestrate.exports", "/etc/orchestrate/nfs-server"
+EXPORTS, SERVER = PLACES["EXPORTS_CONF"], PLACES["NFS_PROGRAM"]
 LEASE_SECONDS, GRACE_SECONDS = 15, 20
 """An idle client asks once in a lease, so the grace period has to be as long. It begins before the address is there."""
 NEEDS_ESCAPE = re.compile(rb"[^\w/.-]")
 NOTICE = f"# {GENERATED_FILE_NOTICE}\n"
 SETTINGS = RECORD_PATHS["NFS_SETTINGS_FILE"]
-STATE_UNIT_PATH = "/etc/systemd/system/orchestrate-nfs-state.service"
+STATE_UNIT_PATH = f"/etc/systemd/system/{PLACES['NFS_STATE_UNIT']}.service"
 STATE_UNIT = f"""\
 [Unit]
 Description=orchestrate: starts nfsdcld and statd with their lists on the replicated disk
@@ -127,7 +128,7 @@ def nfs_files(config: Config, node: str) -> Iterator[NodeFile]:
     if not config.nfs_address:
         return
     yield NodeFile(SERVER, render_server_script(config), ours=True)
-    yield NodeFile("/etc/nfs.conf.d/orchestrate-nfs.conf", f"{NOTICE}[general]\ninclude = -{SETTINGS}\n", ours=True)
+    yield NodeFile(PLACES["NFS_CONF"], f"{NOTICE}[general]\ninclude = -{SETTINGS}\n", ours=True)
     # ctdb moves the address while GFS2 still waits for a fence. A server that starts without its lists frees all locks.
     patience = "infinity" if config.filesystem else "90"
     yield NodeFile(STATE_UNIT_PATH, NOTICE + STATE_UNIT.format(patience=patience), ours=True)
@@ -140,8 +141,8 @@ def nfs_files(config: Config, node: str) -> Iterator[NodeFile]:
             ("11", "releaseip"),
         ):  # 10.interface adds and removes the address
             script = f'#!/bin/sh\n{NOTICE}case $1 in {events}) exec /bin/sh {SERVER} "$@" ;; esac\n'
-            yield NodeFile(f"/etc/ctdb/events/legacy/{number}.orchestrate-nfs.script", script, "0755", ours=True)
+            yield NodeFile(PLACES["NFS_EVENT_SCRIPT"].replace("NUMBER", str(number)), script, "0755", ours=True)
 
 
 def _drop_in(unit: str, text: str) -> NodeFile:
-    return NodeFile(f"/etc/systemd/system/{unit}.service.d/orchestrate-nfs.conf", NOTICE + text, ours=True)
+    return NodeFile(PLACES["NFS_DROP_IN"].replace("UNIT", unit), NOTICE + text, ours=True)

@@ -12,6 +12,7 @@ from orchestrator.file_server.samba.share_lines import PRIVATE_FOLDER_SCRIPT, gu
 from orchestrator.file_server.users.settings import identity_global_lines, restricting_section
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
+from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
 
 SAMBA_ORIGIN = "# written by orchestrate from cluster.toml; included by smb.conf, which is yours"
@@ -61,7 +62,7 @@ def samba_files(config: Config, node: str) -> Iterator[NodeFile]:
     """The files of one node."""
     clustering = _clustering_on_node(config, node)
     if clustering != "none":
-        yield NodeFile("/etc/samba/orchestrate.conf", render_samba_conf(config))
+        yield NodeFile(PLACES["SHARES_CONF"], render_samba_conf(config))
         yield from rpc_daemon_files(config)
         if any(share.private for share in config.share.values()):
             script = read_scripts("file_server/samba/private_folder.sh")

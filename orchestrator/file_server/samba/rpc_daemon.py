@@ -12,6 +12,7 @@ from orchestrator.config import Config
 from orchestrator.config.stack_sections import SambaSection
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
+from orchestrator.text.node_parts import PLACES
 
 ON_DEMAND = "rpc start on demand helpers"
 DROP_IN = f"""\
@@ -33,4 +34,4 @@ def rpc_daemon_files(config: Config) -> Iterator[NodeFile]:
         and config.samba.addresses
         and config.samba.smb_conf == SambaSection().smb_conf
     ):
-        yield NodeFile("/etc/systemd/system/smbd.service.d/orchestrate.conf", DROP_IN, ours=True)
+        yield NodeFile(PLACES["SMBD_DROP_IN"], DROP_IN, ours=True)

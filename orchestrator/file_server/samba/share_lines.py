@@ -15,8 +15,9 @@ from orchestrator.config.share import EVERY_USER, HIDDEN_FOLDERS, SHARES_GROUP, 
 from orchestrator.config.share_access import admins_of
 from orchestrator.config.validate_shares import option_id
 from orchestrator.file_server.samba.vfs_modules import vfs_lines
+from orchestrator.text.node_parts import PLACES
 
-PRIVATE_FOLDER_SCRIPT = "/etc/samba/orchestrate-private-folder"
+PRIVATE_FOLDER_SCRIPT = PLACES["PRIVATE_FOLDER_PROGRAM"]
 EVERYONE_SID, AUTHENTICATED_USERS_SID = "S-1-1-0", "S-1-5-11"
 
 

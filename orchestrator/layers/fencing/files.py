@@ -8,8 +8,9 @@ from orchestrator.arbiters.all_arbiters import DRIVERS
 from orchestrator.config import Config
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
+from orchestrator.text.node_parts import PLACES
 
-FENCE_FOLDER = "/etc/orchestrate/fence/"
+FENCE_FOLDER = f"{PLACES['FENCE_SETTINGS']}/"
 
 
 def render_fence_files(config: Config) -> list[NodeFile]:

@@ -9,6 +9,7 @@ from orchestrator.config.stack_sections import FenceSection
 from orchestrator.file_server.samba.files import render_samba_conf
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE, join_nonempty_lines
+from orchestrator.text.node_parts import PLACES
 from states.health.boot_order import lvm_reject_pattern
 
 FENCE_SCRIPT = Path(__file__).with_name("fence.sh").read_text("utf-8")
@@ -36,14 +37,14 @@ def rhcs_config_files(config: Config) -> tuple[NodeFile, ...]:
         NodeFile("/etc/sysconfig/clvmd", join_nonempty_lines(f"# {GENERATED_FILE_NOTICE}", 'CLVMDOPTS="-I cman"')),
     ]
     if config.share and config.samba.clustering != "none":
-        found.append(NodeFile("/etc/samba/orchestrate.conf", render_samba_conf(config)))
+        found.append(NodeFile(PLACES["SHARES_CONF"], render_samba_conf(config)))
     if config.arbiter.has_handler:
         found.append(NodeFile(FENCE_PATH, FENCE_SCRIPT, "0755", ours=True))
         methods = (
             f"{number} {name} {'manual' if _automatic_fence_agent(config, name) is None else 'agent'}\n"
             for number, name in enumerate(config.node, 1)
         )
-        found.append(NodeFile("/etc/orchestrate/fence/nodes", "".join(methods)))
+        found.append(NodeFile(f"{PLACES['FENCE_SETTINGS']}/nodes", "".join(methods)))
     return tuple(found)
 
 
