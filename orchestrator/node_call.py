@@ -14,7 +14,7 @@ from typing import TypedDict, TypeVar, Unpack
 import anyio
 from attrs import frozen
 
-from orchestrator.errors import failure
+from orchestrator.errors import OrchestrateError, failure
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import (
@@ -101,15 +101,21 @@ class NodeShell:
 
 
 async def ask_each(nodes: Iterable[str], ask: Callable[[str], Awaitable[Answer]]) -> dict[str, Answer]:
-    """Asks all nodes at once. The answers are in the order of `nodes`."""
-    names, answers = list(nodes), dict[str, Answer]()
+    """Ask all nodes at once, and return the answers in the order of `nodes`. If one raises OrchestrateError, the
+    others still finish, and then the first error is raised."""
+    names, answers, errors = list(nodes), dict[str, Answer](), list[OrchestrateError]()
 
     async def ask_one(node: str) -> None:
-        answers[node] = await ask(node)
+        try:
+            answers[node] = await ask(node)
+        except OrchestrateError as error:  # the task group would wrap it
+            errors.append(error)
 
     async with anyio.create_task_group() as group:
         for name in names:
             group.start_soon(ask_one, name)
+    if errors:
+        raise errors[0]
     return {name: answers[name] for name in names}
 
 

@@ -5,25 +5,21 @@ from __future__ import annotations
 import json
 import re
 import sys
+from functools import partial
 from pathlib import Path
 
-import anyio
 import click
 from anyio import to_thread
 
-from orchestrator.abilities.recovery.backup import BackupOutcome, BackupRequest, remove_backup, run_backup
+from orchestrator.abilities.backup.own_program import BackupOutcome, BackupRequest, remove_left_snapshot, run_own_backup
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
-    connect_to_nodes,
-    new_holder_and_run_id,
     read_config,
     require_known_resource,
     require_storage_node,
 )
-from orchestrator.cli.up_down import open_journal_and_screen
-from orchestrator.config import Config
+from orchestrator.cli.invocation import carry_out_job
 from orchestrator.errors import StepFailedError
-from orchestrator.render.progress_screen import ProgressScreen
 
 
 def _parse_size(_context: click.Context, _option: click.Parameter, text: str | None) -> int | None:
@@ -76,30 +72,38 @@ def backup(
     config = read_config(obj)
     require_known_resource(config, resource)
     request = BackupRequest(resource, command, require_storage_node(config, node) if node else "", size, freeze)
-    with open_journal_and_screen(obj, config, quiet=quiet) as (_, screen):
-        if remove:
-            anyio.run(_remove, config, resource, screen)
-            _print_result({"resource": resource}, f"No node has a snapshot of {resource}.", screen, as_json=as_json)
-            return 0
-        done = anyio.run(_run, config, request, screen, as_json)
-        click.echo(done.complaint, err=True, nl=bool(done.complaint) and not done.complaint.endswith("\n"))
-        _raise_if_failed(done)
-        document: dict[str, object] = {
-            "resource": resource,
-            "node": done.node,
-            "frozen_seconds": done.frozen_seconds and round(done.frozen_seconds, 2),
-            "used_percent": done.used_percent,
-        }
-        words = f"The command has ended. The snapshot was {done.used_percent:.0f} % full, and is removed."
-        _print_result(document, words, screen, as_json=as_json)
+    if remove:
+        carry_out_job(obj, config, partial(remove_left_snapshot, resource=resource), quiet=quiet)
+        _print_result({"resource": resource}, f"No node has a snapshot of {resource}.", as_json=as_json, quiet=quiet)
+        return 0
+
+    def write_and_flush(piece: bytes) -> None:
+        out = (sys.stderr if as_json else sys.stdout).buffer
+        out.write(piece)
+        out.flush()
+
+    async def write(piece: bytes) -> None:
+        await to_thread.run_sync(write_and_flush, piece)  # a slow reader must not hold up the renewals
+
+    done = carry_out_job(obj, config, partial(run_own_backup, request=request, write=write), quiet=quiet)
+    click.echo(done.complaint, err=True, nl=bool(done.complaint) and not done.complaint.endswith("\n"))
+    _raise_if_failed(done)
+    document: dict[str, object] = {
+        "resource": resource,
+        "node": done.node,
+        "frozen_seconds": done.frozen_seconds and round(done.frozen_seconds, 2),
+        "used_percent": done.used_percent,
+    }
+    words = f"The command has ended. The snapshot was {done.used_percent:.0f} % full, and is removed."
+    _print_result(document, words, as_json=as_json, quiet=quiet)
     return 0
 
 
-def _print_result(document: dict[str, object], words: str, screen: ProgressScreen, *, as_json: bool) -> None:
+def _print_result(document: dict[str, object], words: str, *, as_json: bool, quiet: bool) -> None:
     if as_json:
         click.echo(json.dumps(document))
-    else:
-        screen.show_message(words)  # stdout belongs to the command
+    elif not quiet:
+        click.echo(words, err=True)  # stdout belongs to the command
 
 
 def _raise_if_failed(done: BackupOutcome) -> None:
@@ -114,22 +118,3 @@ def _raise_if_failed(done: BackupOutcome) -> None:
             f"The command failed on {done.node}. The snapshot is removed.\n"
             f"  seen: exit {done.code}\n  next: correct the command, then type the same again"
         )
-
-
-async def _run(config: Config, request: BackupRequest, screen: ProgressScreen, to_stderr: bool) -> BackupOutcome:
-    out = (sys.stderr if to_stderr else sys.stdout).buffer
-
-    def write_and_flush(piece: bytes) -> None:
-        out.write(piece)
-        out.flush()
-
-    async def write(piece: bytes) -> None:
-        await to_thread.run_sync(write_and_flush, piece)  # a slow reader must not hold up the renewals
-
-    async with connect_to_nodes(config) as remote:
-        return await run_backup(remote, request, new_holder_and_run_id()[0], screen, write)
-
-
-async def _remove(config: Config, resource: str, screen: ProgressScreen) -> None:
-    async with connect_to_nodes(config) as remote:
-        await remove_backup(remote, resource, new_holder_and_run_id()[0], screen)

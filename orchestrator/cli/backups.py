@@ -1,4 +1,4 @@
-"""`orchestrate backups`: the backups of [backup]. Also the part of `up` that restores one."""
+"""`orchestrate backups`: the backups of [backup]."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
-from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
@@ -19,31 +18,29 @@ import anyio
 import click
 from attrs import asdict
 
-from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups, NodeFailedError
-from orchestrator.abilities.backup.restore import POLL_SECONDS, follow_job, restore_backup
+from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
+from orchestrator.abilities.backup.restore import follow_job
 from orchestrator.abilities.backup.sheet import render_sheet
-from orchestrator.abilities.backup.start import serving_node, start_backup
+from orchestrator.abilities.backup.start import BackupResult, make_backup
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.account_commands import align_columns
-from orchestrator.cli.busy_notice import run_with_busy_notice
-from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, new_holder_and_run_id, read_config, wall_clock
+from orchestrator.cli.common import connect_to_nodes, read_config, wall_clock
+from orchestrator.cli.invocation import carry_out_job
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
-from orchestrator.errors import ConfigError, LeaseHeldError, RefusedError, StepFailedError
-from orchestrator.logs import open_log
+from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.render.progress_screen import ProgressScreen
+from orchestrator.run.job import JobSite
 from states.abilities.backup.problems import describe_job
-from states.abilities.backup.record import Job
+from states.abilities.backup.record import JobOnNode
 from states.abilities.backup.restore import StoredBackup
-from states.model.facts import ClusterFacts
 from states.model.goal import RefusalKind, Refused
 from states.model.remedy import STATUS, Advice
 from states.model.size_format import format_size
 
 Options = dict[str, Path | None]
 Result = TypeVar("Result")
-LINE_SECONDS, OTHER_START_SECONDS = 10, 60
+LINE_SECONDS = 10
 NOT_STARTED = (
     "warning: No backup was started, because one is running already. It lacks what has changed since it began.\n"
     "  To wait for it, and then make another one: orchestrate backups now"
@@ -73,71 +70,21 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
 
     If a backup is running already, this command follows that one to its end, and then makes another one."""
 
-    async def back_up(
-        remote: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups, *, is_second: bool = False
-    ) -> KnownBackups:
-        if known.job is not None and known.job.runs and known.job.restores:
-            raise LeaseHeldError(f"{describe_job(known.job)}.\n  To follow it: orchestrate up")
-        has_started = False
-        if known.job is None or not known.job.runs:
-            server = _require_server(remote.config, await look_at_all_nodes(remote))
-            holder = new_holder_and_run_id()[0]
-            screen = ProgressScreen(quiet=as_json, log=open_log(obj["log"]))
-            start = partial(start_backup, remote, known, server, holder, screen, wall_clock, trial=trial)
-            try:
-                await run_with_busy_notice("opening the repository, and taking a snapshot", start, quiet=as_json)
-                has_started = True
-            except LeaseHeldError:  # the supervisor may be starting one, as it does right after the first `up`
-                if not await run_with_busy_notice("waiting for another backup", partial(_has_job_begun, nodes, known)):
-                    raise
-            known = await nodes.read(known.copies)
-        if known.job is not None and known.job.runs:
-            if no_wait:
-                if not has_started:
-                    click.echo(add_current_config_flag(NOT_STARTED + " --trial" * trial), err=True)
-                return known
-            with job_progress(MAY_LEAVE_BACKUP, quiet=as_json) as show:
-                await follow_job(nodes, known.job.node, show)
-        known = await nodes.keep(await nodes.read(known.copies))
-        _raise_if_failed(known)
-        if not (has_started or is_second):  # a second one has begun after this command, whoever has started it
-            click.echo("The backup that was running has ended. Another one begins, for the latest changes.", err=True)
-            return await back_up(remote, nodes, known, is_second=True)
-        return known
+    async def back_up(site: JobSite) -> BackupResult:
+        nodes = BackupNodes(site.remote.transport, site.remote.config.backup)
 
-    known = _run(_read_config_with_backup(obj), back_up)
+        async def follow(node: str) -> None:
+            with job_progress(MAY_LEAVE_BACKUP, quiet=as_json) as show:
+                await follow_job(nodes, node, show)
+
+        known = await _read_known(site.remote, nodes)
+        return await make_backup(site, known, None if no_wait else follow, trial=trial)
+
+    known, has_latest_changes = carry_out_job(obj, _read_config_with_backup(obj), back_up, quiet=as_json)
+    if not has_latest_changes:
+        click.echo(add_current_config_flag(NOT_STARTED + " --trial" * trial), err=True)
     click.echo(json.dumps(_known_to_json(known)) if as_json else "\n".join(_describe(known)))
     return 0
-
-
-async def _has_job_begun(nodes: BackupNodes, before: KnownBackups) -> bool:
-    """Wait up to OTHER_START_SECONDS for another job to begin, and return whether one has. A job that has already ended
-    shows in the changed record."""
-    with anyio.move_on_after(OTHER_START_SECONDS):
-        while True:
-            known = await nodes.read(before.copies)
-            if (known.job is not None and known.job.runs) or known.record.backup != before.record.backup:
-                return True
-            await anyio.sleep(POLL_SECONDS)
-    return False
-
-
-def _require_server(config: Config, facts: ClusterFacts) -> str:
-    if (server := serving_node(config, facts)) is None:
-        raise RefusedError(Refused("layer-needs-lower", "back up", "no node serves", Advice("to see why", STATUS)))
-    return server
-
-
-def _raise_if_failed(known: KnownBackups) -> None:
-    """Raise an error if the last backup or its trial restore has failed. Only the last attempt counts, because the
-    record keeps an earlier failure until the same work succeeds."""
-    record = known.record
-    if record.backup_failure is not None and record.backup_failure.at >= record.started:
-        raise NodeFailedError("the backup", record.backup_failure)
-    if record.backup is None or record.backup.at < record.started:
-        raise StepFailedError("The backup was interrupted.\n  next: type the same again")
-    if record.trial_failure is not None:
-        raise NodeFailedError("the backup is stored, but its trial restore", record.trial_failure)
 
 
 @backups.command("list")
@@ -166,7 +113,7 @@ def list_backups(obj: Options, as_json: bool) -> int:
 def stop_backup(obj: Options, as_json: bool) -> int:
     """Stop the backup or restore that is running. The next backup does not send again what this one has stored."""
 
-    async def stop(_: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> Job | None:
+    async def stop(_: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> JobOnNode | None:
         if known.job is None or not known.job.runs:
             return None
         if not known.job.restores:  # first, because a supervisor repeats a backup that is only interrupted
@@ -216,22 +163,6 @@ def _make_output_file_private() -> None:
         click.echo(f"warning: Other users may be able to read the sheet's file: {error.strerror}", err=True)
 
 
-def restore_before_serving(config: Config, facts: ClusterFacts, screen: ProgressScreen, *, quiet: bool) -> None:
-    """Restore the configured backup during `up`, once the file systems are mounted. Raises what `restore_backup`
-    does."""
-
-    async def restore(_: NodeScriptRunner, nodes: BackupNodes, __: KnownBackups) -> bool:
-        with job_progress(f"Restoring the backup of {chosen}.\n{MAY_LEAVE_RESTORE}", quiet=quiet) as show:
-            return await restore_backup(config, nodes, facts, show)
-
-    chosen = config.backup.restore
-    result = "is restored, with its files, users and passwords" if _run(config, restore) else "is restored already"
-    screen.show_message(
-        f"The backup of {chosen} {result}. `up` will not restore it again. "
-        "You can delete the line `restore` from cluster.toml with your next change to that file."
-    )
-
-
 def table_of_backups(stored: list[StoredBackup]) -> str:
     """Return a table with a line for each backup. `--backup` takes the first column, and `status` shows the last
     one."""
@@ -252,12 +183,12 @@ def _local_time(at: float) -> str:
 
 
 @contextmanager
-def job_progress(introduction: str, *, quiet: bool) -> Iterator[Callable[[Job], None]]:
+def job_progress(introduction: str, *, quiet: bool) -> Iterator[Callable[[JobOnNode], None]]:
     """Yield a function that shows a job's progress on stderr. A terminal gets one line that is rewritten; any other
     output gets a line every ten seconds."""
     in_place, last = sys.stderr.isatty(), list[float]()
 
-    def show(job: Job) -> None:
+    def show(job: JobOnNode) -> None:
         if quiet:
             return
         if not last:
@@ -287,15 +218,17 @@ def _run(config: Config, work: Callable[[NodeScriptRunner, BackupNodes, KnownBac
     async def connect_and_work() -> Result:
         async with connect_to_nodes(config) as remote:
             nodes = BackupNodes(remote.transport, config.backup)
-            known = await nodes.read(config.storage_nodes)
-            if not known.copies:
-                seen, advice = "no node answers as root", Advice("to see why", STATUS)
-                raise RefusedError(
-                    Refused("layer-needs-lower", "read the backups", seen, advice, RefusalKind.UNREACHABLE)
-                )
-            return await work(remote, nodes, known)
+            return await work(remote, nodes, await _read_known(remote, nodes))
 
     return anyio.run(connect_and_work)
+
+
+async def _read_known(remote: NodeScriptRunner, nodes: BackupNodes) -> KnownBackups:
+    known = await nodes.read(remote.config.storage_nodes)
+    if not known.copies:
+        seen, advice = "no node answers as root", Advice("to see why", STATUS)
+        raise RefusedError(Refused("layer-needs-lower", "read the backups", seen, advice, RefusalKind.UNREACHABLE))
+    return known
 
 
 def _describe(known: KnownBackups, *, has_stored: bool = False) -> Iterator[str]:

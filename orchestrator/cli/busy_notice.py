@@ -11,7 +11,7 @@ import anyio
 import click
 
 from orchestrator.cli.common import SUDO_PASSWORD
-from orchestrator.errors import OrchestrateError
+from orchestrator.tasks import background_tasks
 
 Result = TypeVar("Result")
 FIRST_NOTICE_SECONDS = 1.0
@@ -22,19 +22,10 @@ NOTICE_INTERVAL_SECONDS = 10.0
 
 async def run_with_busy_notice(what: str, work: Callable[[], Awaitable[Result]], *, quiet: bool = False) -> Result:
     """Do `work`, and print `what` while it lasts. Raises what `work` raises."""
-    found: list[Result] = []
-    failed: list[OrchestrateError] = []
-    async with anyio.create_task_group() as group:
+    async with background_tasks() as group:
         if not quiet:
             group.start_soon(_repeat_busy_notice, what)
-        try:
-            found.append(await work())
-        except OrchestrateError as error:  # a task group would wrap it
-            failed.append(error)
-        group.cancel_scope.cancel()
-    if failed:
-        raise failed[0]
-    return found[0]
+        return await work()
 
 
 def run_with_notice_on_terminal(what: str, work: Callable[[], Awaitable[Result]]) -> Result:

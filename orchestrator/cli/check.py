@@ -13,9 +13,10 @@ import click
 from orchestrator.advice_output import finding_to_json
 from orchestrator.cli.check_folder import check_folder, check_folder_offline
 from orchestrator.cli.check_offline import check_offline
-from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, read_config, wall_clock
+from orchestrator.cli.common import connect_to_nodes, read_config, wall_clock
 from orchestrator.config import Config
 from orchestrator.config.folder import is_folder
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.all_probes import ask_probes

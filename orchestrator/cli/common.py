@@ -5,30 +5,24 @@ from __future__ import annotations
 import os
 import sys
 import time
-from collections.abc import AsyncIterator, Collection, Iterable
+from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import anyio
 import click
-from attrs import evolve
 
 from orchestrator.config import Config, load
 from orchestrator.config.on_node_paths import NODE_CONFIG
-from orchestrator.errors import ConfigError, RefusedError, UserDeclinedError
-from orchestrator.node.lease import describe_this_run, own_holder_id
+from orchestrator.errors import ConfigError, UserDeclinedError
+from orchestrator.node.lease import describe_this_run, new_run_id, own_holder_id
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.redacting_transport import RedactingTransport, SecretRedactor
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.ssh.connection_settings import SudoPassword
 from orchestrator.text.did_you_mean import did_you_mean_hint
-from states.health.serving_summary import why_unreachable
-from states.health.worst_node_pair import nodes_in_unconfirmed_conflict
-from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import RefusalKind
-from states.model.remedy import UP
-from states.model.state_enums import Direction
-from states.planning.next_step_advice import next_step
+from states.model.facts import ClusterFacts
 
 if TYPE_CHECKING:
     from orchestrator.transport import Transport
@@ -51,9 +45,6 @@ cluster.toml cannot be read: No such file or directory
   To write one for blank servers or a pair that exists: `orchestrate init NODE NODE`, with the names that you type after `ssh`
   To only look at a pair: `orchestrate status NODE NODE`
   To use another file: orchestrate -c FILE ..."""
-
-STALE_LOOK_SECONDS = 3.0
-"""Seconds after which a look is repeated, because its peer could not be reached meanwhile."""
 
 
 def read_config(obj: dict[str, Path | None]) -> Config:
@@ -115,7 +106,7 @@ def _require_name_in_config(config: Config, kind: str, name: str, names: Collect
 def new_holder_and_run_id() -> tuple[str, str]:
     """This process as a lease names it, and a name for one run that no other run has."""
     name = own_holder_id()
-    return name, f"{int(wall_clock() * 1000):x}-{name.split(':')[1]}"
+    return name, new_run_id(name, wall_clock())
 
 
 def confirm_or_abort(question: str) -> None:
@@ -163,35 +154,6 @@ async def connect_and_look_at_nodes(config: Config) -> ClusterFacts:
         return await look_at_all_nodes(remote)
 
 
-async def look_at_all_nodes(remote: NodeScriptRunner, *, zeros: bool = False) -> ClusterFacts:
-    """Look at every node, all at once. If a node cannot be reached, nodes that answered long before that was known are
-    looked at again: their DRBD may have called a peer Connected that had just lost its power. So are nodes that
-    may have connected during the look."""
-    facts: dict[str, NodeFacts] = {}
-    answered: dict[str, float] = {}
-
-    async def look_at_node(name: str) -> None:
-        facts[name] = (await remote.look_at_node(name, zeros)).facts
-        answered[name] = anyio.current_time()
-
-    async def look_in_parallel(names: Iterable[str]) -> None:
-        async with anyio.create_task_group() as group:
-            for name in names:
-                group.start_soon(look_at_node, name)
-
-    def seen() -> ClusterFacts:
-        return ClusterFacts(tuple(facts[name] for name in remote.config.node_names))
-
-    await look_in_parallel(remote.config.node_names)
-    given_up = max((answered[name] for name in facts if not facts[name].reachable), default=0.0)
-    await look_in_parallel(
-        [name for name in facts if facts[name].reachable and given_up - answered[name] > STALE_LOOK_SECONDS]
-    )
-    first, wanted = seen(), map(remote.config.wanted_resource_state, remote.config.resource)
-    await look_in_parallel(sorted({name for one in wanted for name in nodes_in_unconfirmed_conflict(first, one)}))
-    return seen()
-
-
 def journal_path(config: Config) -> Path:
     """Where this cluster's journal is: [cluster] journal, else below $XDG_STATE_HOME."""
     if config.cluster.journal:
@@ -203,20 +165,6 @@ def journal_path(config: Config) -> Path:
 def wall_clock() -> float:
     """Seconds since the epoch, for people who read the journal."""
     return time.time()
-
-
-def add_next_step_to_refusal(error: RefusedError, config: Config, facts: ClusterFacts) -> RefusedError:
-    """Return the refusal of an `up`, with the next step that `status` gives if a node cannot be reached."""
-    refused = error.refused
-    advice = next_step(config.build_goal(Direction.UP), facts) if len(facts.nodes) == len(config.node_names) else None
-    if advice is None or (advice.first is None and advice.command in ((), UP)):
-        return error
-    dark = next((facts.node(name) for name in config.storage_nodes if not facts.node(name).reachable), None)
-    if refused.kind is not RefusalKind.UNREACHABLE or dark is None:
-        return error
-    return RefusedError(
-        evolve(refused, evidence=refused.evidence.replace(dark.why, why_unreachable(dark)), remedy=advice)
-    )
 
 
 def shows_stages(config: Config) -> bool:

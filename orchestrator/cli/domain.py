@@ -4,29 +4,29 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 import anyio
 import click
 
+from orchestrator.abilities.up_down.reach import run_to_goal
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import confirm_or_abort, connect_and_look_at_nodes, connect_to_nodes, read_config
+from orchestrator.cli.invocation import carry_out_job, open_invocation
 from orchestrator.cli.passwords import password_option, read_password
 from orchestrator.cli.suggesting_group import SuggestingGroup
-from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
 from orchestrator.config import Config
 from orchestrator.config.share_access import admits_every_user
 from orchestrator.errors import ConfigError
 from orchestrator.file_server.domain.membership import JoinRequest, find_joining_node, join_domain, serving_by_node
 from orchestrator.file_server.domain.node_calls import DomainNodes
 from orchestrator.file_server.domain.settings import wanted_membership
+from orchestrator.run.job import JobSite
+from states.file_server.domain.facts import DomainOnNode
 from states.file_server.domain.problems import is_joined, is_trusted
+from states.machines.requests import JOIN_DOMAIN
 from states.model.state_enums import Direction
-
-Result = TypeVar("Result")
 
 
 @click.group(cls=SuggestingGroup)
@@ -58,8 +58,9 @@ def join(
         raise click.UsageError(
             "--user takes only a name. Type the password when you are asked, or use --password-stdin"
         )
-    wanted, serving = wanted_membership(config), serving_by_node(config, anyio.run(connect_and_look_at_nodes, config))
-    seen = _run(config, serving, "Looking for a domain controller", find_joining_node)
+    facts = anyio.run(connect_and_look_at_nodes, config)
+    wanted, serving = wanted_membership(config), serving_by_node(config, facts)
+    seen = anyio.run(_find_joining_node, config, serving)
     opened = [name for name, share in config.share.items() if admits_every_user(share) and not is_joined(wanted, seen)]
     exposure = f"every account of {config.domain.realm}, also of a computer, can open these shares: {', '.join(opened)}"
     if opened and not yes and sys.stdin.isatty():
@@ -68,14 +69,19 @@ def join(
     if not is_trusted(wanted, seen):
         password = read_password(f"Password of {user}", from_stdin=password_stdin, twice=False)
         request = JoinRequest(user, password, reuse_account, ou)
-    warnings = [*_run(config, serving, "Joining", partial(join_domain, seen=seen, request=request))]
+
+    async def join_as_step(site: JobSite) -> list[str]:
+        work = partial(join_domain, DomainNodes(config, site.remote.transport, serving), seen=seen, request=request)
+        return [*await site.carry_out(JOIN_DOMAIN, seen.node, facts, work)]
+
+    warnings = carry_out_job(obj, config, join_as_step, notice="Joining")
     warnings += [f"{exposure}. To end that, name their users in `read` and `write`"] * bool(opened)
     for warning in warnings:
         click.echo(f"warning: {warning}", err=True)
     if not is_joined(wanted, seen):
-        with open_journal_and_screen(obj, config, quiet=False) as (journal, screen):
-            screen.show_message(f"{wanted.server} has joined. Restarting Samba.")
-            run_to_goal(config, config.build_goal(Direction.UP), journal, screen, waits=False)
+        with open_invocation(obj, config, quiet=False) as typed:
+            typed.screen.show_message(f"{wanted.server} has joined. Restarting Samba.")
+            run_to_goal(typed, config.build_goal(Direction.UP), waits=False)
     if as_json:
         names = {"realm": wanted.realm, "workgroup": seen.workgroup, "server": wanted.server}
         click.echo(json.dumps({**names, "dns_name": wanted.dns_name, "warnings": warnings}))
@@ -85,11 +91,7 @@ def join(
     return 0
 
 
-def _run(
-    config: Config, serving: dict[str, bool], what: str, work: Callable[[DomainNodes], Awaitable[Result]]
-) -> Result:
-    async def connect_and_work() -> Result:
-        async with connect_to_nodes(config, compare=False) as remote:
-            return await run_with_busy_notice(what, lambda: work(DomainNodes(config, remote.transport, serving)))
-
-    return anyio.run(connect_and_work)
+async def _find_joining_node(config: Config, serving: dict[str, bool]) -> DomainOnNode:
+    async with connect_to_nodes(config, compare=False) as remote:
+        find = partial(find_joining_node, DomainNodes(config, remote.transport, serving))
+        return await run_with_busy_notice("Looking for a domain controller", find)

@@ -5,58 +5,47 @@ from __future__ import annotations
 import json
 import signal
 import threading
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from functools import partial
+from pathlib import Path
 from types import FrameType
-from typing import TypeVar
 
 import anyio
 import click
-from attrs import define, evolve
+from attrs import evolve
 
-from orchestrator.abilities.drill.run import Drill
-from orchestrator.abilities.history.on_nodes import NodeHistoryError, append_history_on_node
+from orchestrator.abilities.drill.job import DrillBrokenOffError, DrillJob
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
     confirm_or_abort,
     connect_to_nodes,
-    look_at_all_nodes,
     read_config,
     require_known_node,
     require_known_service,
     wall_clock,
 )
 from orchestrator.cli.differences import warn_of_differences
-from orchestrator.cli.move import move
-from orchestrator.cli.up_down import up
+from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, UserDeclinedError
 from orchestrator.logs import open_log
-from orchestrator.node.lease import describe_this_run, own_boot_id
+from orchestrator.node.lease import own_boot_id
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.records import drill_to_json
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.render.progress_screen import ProgressScreen
-from states.abilities.drill.plan import DrillPlan, describe_pair, plan_drill, refuse_drill, steps_after_unfinished_drill
-from states.abilities.history.records import Deed, DeedKind
+from orchestrator.run.job_records import require_no_job
+from states.abilities.drill.last import last_drill
+from states.abilities.drill.plan import DrillPlan, plan_drill, plan_rest_of_drill, refuse_drill
+from states.abilities.drill.table import Victim
 from states.diagnosis.formatting import join_with_and
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused
-from states.model.remedy import Advice, orchestrate_command
+from states.model.job import JobKind
+from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.state_enums import Direction
-
-Result = TypeVar("Result")
-
-
-class DrillBrokenOffError(OrchestrateError):
-    """A drill did not come to its end. The message says how the pair is now, and `steps` lead back from there."""
-
-    def __init__(self, what: str, seen: str, steps: list[Advice], code: int) -> None:
-        lines = [f"next: {one}" for one in steps] or ["next: nothing, because the pair is as it was"]
-        super().__init__("\n  ".join((what, f"seen: {seen}", *lines)))
-        self.code, self.advice = code, next(iter(steps), None)
 
 
 @click.command()
@@ -66,17 +55,19 @@ class DrillBrokenOffError(OrchestrateError):
 )
 @click.option("--yes", is_flag=True, help="Do not ask before the node is crashed.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
-@click.pass_context
-def drill(ctx: click.Context, service: str | None, node: str | None, yes: bool, as_json: bool) -> int:
+@click.pass_obj
+def drill(obj: dict[str, Path | None], service: str | None, node: str | None, yes: bool, as_json: bool) -> int:
     """Rehearse a take-over: crash the node that serves, and time the pause.
 
     Clients wait as they would after a real crash. When the node is back and in sync, the service is moved back, and
     `status` shows the result. With several services, the node that serves SERVICE is crashed. Default: the first.
 
-    Where both nodes serve, one of them is crashed, and each address is timed. The drill ends when both serve again."""
+    Where both nodes serve, one of them is crashed, and each address is timed. The drill ends when both serve again.
+
+    If a drill was killed after its crash, this command finishes that one, and crashes nothing."""
     if service and node:
         raise click.UsageError("give either SERVICE or --node")
-    config = read_config(ctx.obj)
+    config = read_config(obj)
     if not (config.service or config.filesystem):
         raise ConfigError(
             f"{config.path} has no [service.NAME] and no [filesystem.NAME], so there is no take-over to rehearse.\n"
@@ -85,140 +76,50 @@ def drill(ctx: click.Context, service: str | None, node: str | None, yes: bool, 
     name = require_known_service(config, service) if service else next(iter(config.service), "")
     if node and require_known_node(config, node) not in config.storage_nodes:
         raise ConfigError(f"{node} has no storage. A drill crashes {' or '.join(config.storage_nodes)}")
-    screen = ProgressScreen(quiet=False, log=open_log(ctx.obj["log"]))
-    facts = anyio.run(_look_with_checks, config)
-    plan = _plan_or_refuse(config, facts, name, node or "")
-    findings = warn_of_differences(config, facts, plan.services)
-    screen.show_message(_announcement(plan))
-    if not yes:
-        confirm_or_abort(f"Crash {plan.victim} now?")
-        now = _plan_or_refuse(config, anyio.run(_look_with_checks, config), name, node or "")
-        _refuse_if_changed(plan, now, name, node or "")
-    rehearsal = Rehearsal(
-        config, plan, screen, DrillRecord(int(wall_clock()), DrillResult.BEGUN, plan.victim, plan.standby)
-    )
-    try:
-        with _terminate_as_interrupt():
-            rehearsal.run(
-                lambda one: ctx.invoke(move, service=one, to=plan.victim, quiet=True),
-                lambda: ctx.invoke(up, quiet=True),
-            )
-    except KeyboardInterrupt as interrupt:
-        raise rehearsal.break_off(None) from interrupt
-    except OrchestrateError as error:
-        raise rehearsal.break_off(error) from error
+    with open_invocation(obj, config, quiet=False) as typed:
+        facts = anyio.run(_look_with_checks, config)
+        require_no_job(facts, typed.holder, JobKind.DRILL)
+        findings: list[dict[str, object]] = []
+        if (plan := plan_rest_of_drill(config.build_goal(Direction.UP), facts)) is not None:
+            typed.screen.show_message(f"An earlier drill has crashed {plan.victim}, and was killed. Finishing it.")
+            state, record = Victim.CRASHED, last_drill(facts)
+        else:
+            plan = _plan_or_refuse(config, facts, name, node or "")
+            findings = warn_of_differences(config, facts, plan.services)
+            typed.screen.show_message(_announcement(plan))
+            if not yes:
+                confirm_or_abort(f"Crash {plan.victim} now?")
+                facts = anyio.run(_look_with_checks, config)
+                _refuse_if_changed(plan, _plan_or_refuse(config, facts, name, node or ""), name, node or "")
+            state, record = Victim.SERVING, None
+        silent = evolve(typed, screen=ProgressScreen(quiet=True, log=open_log(obj["log"])))
+        record = record or DrillRecord(int(wall_clock()), DrillResult.BEGUN, plan.victim, plan.standby)
+        job = DrillJob(typed, silent, plan, record)
+        _run_or_break_off(job, facts, state)
     if as_json:
         click.echo(
-            json.dumps(
-                {**(drill_to_json(rehearsal.record) or {}), "services": list(plan.services), "findings": findings}
-            )
+            json.dumps({**(drill_to_json(job.record) or {}), "services": list(plan.services), "findings": findings})
         )
     else:
-        click.echo(f"The drill {rehearsal.record.summary}.\n{plan.victim} serves again, and both copies are the same.")
+        was = "was " if job.record.result is DrillResult.INTERRUPTED else ""
+        click.echo(f"The drill {was}{job.record.summary}.\n{plan.victim} serves again, and both copies are the same.")
     return 0
 
 
-@define
-class Rehearsal:
-    """A drill from its first change to its end. `record`: how far it has come."""
-
-    config: Config
-    plan: DrillPlan
-    screen: ProgressScreen
-    record: DrillRecord
-
-    def run(self, move_back: Callable[[str], object], start_victim: Callable[[], object]) -> None:
-        """Crash the victim, wait until it is back and in sync, and move the services back. Raises OrchestrateError and
-        KeyboardInterrupt."""
-        self._stage(self._crash)
-        self._stage(Drill.wait_for_victim)
-        self.screen.show_message(f"{self.plan.victim} is back. Waiting until it has all data.")
-        if not self.plan.supervised:
-            start_victim()
-        self._stage(_wait_until_whole)
-        for service in self.plan.services:
-            self.screen.show_message(f"Moving {service} back to {self.plan.victim}.")
-            move_back(service)
-        self._stage(_wait_until_whole)
-        self.record = evolve(self.record, result=DrillResult.PASSED)
-        self._stage(partial(self._keep_record, nodes=(self.plan.standby, self.plan.victim)))
-
-    def break_off(self, cause: OrchestrateError | None) -> OrchestrateError:
-        """Record the end, and return the error that says how the pair is now. `cause`: None after Ctrl-C."""
-        why = "" if cause is None else str(cause).splitlines()[0].rstrip(".")
-        self.record = evolve(self.record, result=DrillResult.FAILED if why else DrillResult.INTERRUPTED, why=why)
-        what = f"the drill failed: {why}" if why else "the drill was interrupted"
+def _run_or_break_off(job: DrillJob, facts: ClusterFacts, state: Victim) -> None:
+    """Raises DrillBrokenOffError after a failure or Ctrl-C, and whatever keeps the drill from beginning."""
+    try:
+        with _terminate_as_interrupt():
+            anyio.run(job.run, facts, state)
+    except (KeyboardInterrupt, OrchestrateError) as cause:
+        if not job.has_begun:
+            raise
         try:
-            self.screen.show_message("Looking at the pair once more.")
-            facts = self._stage(self._look_and_record)
+            error = anyio.run(job.break_off, cause if isinstance(cause, OrchestrateError) else None)
         except KeyboardInterrupt:
-            seen, steps = (
-                "the state of the pair is not known",
-                [Advice("to see how it is", orchestrate_command("status"))],
-            )
-        else:
-            goal, early = self.config.build_goal(Direction.UP), cause is None and self.record.pause_seconds is None
-            seen, steps = describe_pair(goal, facts), steps_after_unfinished_drill(goal, facts, self.plan, early=early)
-        return DrillBrokenOffError(what, seen, steps, UserDeclinedError.code if cause is None else cause.code)
-
-    def _stage(self, work: Callable[[Drill], Awaitable[Result]]) -> Result:
-        """Run one stage of the drill on new connections, because a connection to the crashed node may take long to
-        fail."""
-
-        async def connected() -> Result:
-            async with connect_to_nodes(self.config) as remote:
-                return await work(Drill(remote, self.plan, self.screen))
-
-        return anyio.run(connected)
-
-    async def _crash(self, drill: Drill) -> None:
-        for node in (self.plan.standby, self.plan.victim):
-            await drill.keep_record(node, self.record)
-        await drill.prepare_victim()
-        await self._tell_history(drill, Deed(round(wall_clock(), 3), DeedKind.COMMAND, about="drill"))
-        self.screen.show_message(f"Crashing {self.plan.victim}.")
-        pause = round(await drill.crash_and_time_take_over(), 1)
-        self.record = evolve(
-            self.record, result=DrillResult.TAKEN_OVER, pause_seconds=pause, address_pauses=drill.address_pauses
-        )
-        self.screen.show_message(f"{self.plan.standby} serves after {pause:.1f} s.")
-        await self._keep_record(drill, (self.plan.standby,))
-
-    async def _tell_history(self, drill: Drill, deed: Deed) -> None:
-        """Add a deed to the history on the standby, so that `history` can tell the drill from a real fault."""
-        deed = evolve(deed, by=describe_this_run("drill", self.record.at).split()[1])
-        try:
-            await append_history_on_node(drill.remote.transport, self.plan.standby, self.config.cluster.name, [deed])
-        except NodeHistoryError as error:
-            self.screen.show_message(f"warning: the history on {self.plan.standby} lacks this command: {error}")
-
-    async def _keep_record(self, drill: Drill, nodes: tuple[str, ...]) -> None:
-        """Store the drill's record on these nodes. A failure is only a warning, because after the crash it must not
-        keep the pair from recovering."""
-        if self.record.result is not DrillResult.TAKEN_OVER and self.plan.standby in nodes:
-            until = round(wall_clock(), 3) if self.record.result is DrillResult.PASSED else 0.0
-            await self._tell_history(
-                drill, Deed(self.record.at, DeedKind.DRILL, about=self.record.summary, until=until)
-            )
-        for node in nodes:
-            try:
-                await drill.keep_record(node, self.record)
-            except OrchestrateError as error:
-                self.screen.show_message(f"warning: {error}")
-
-    async def _look_and_record(self, drill: Drill) -> ClusterFacts:
-        facts = await look_at_all_nodes(drill.remote)
-        await self._keep_record(drill, tuple(one for one in self.config.storage_nodes if facts.node(one).reachable))
-        if facts.node(self.plan.victim).reachable:
-            try:
-                await drill.release_victim()
-            except OrchestrateError as error:
-                self.screen.show_message(f"warning: {error}")
-        return facts
-
-
-async def _wait_until_whole(drill: Drill) -> None:
-    await drill.wait_until_whole(partial(look_at_all_nodes, drill.remote))
+            seen, steps = "the state of the pair is not known", [Advice("to see how it is", STATUS)]
+            error = DrillBrokenOffError("the drill was interrupted", seen, steps, UserDeclinedError.code)
+        raise error from cause
 
 
 async def _look_with_checks(config: Config) -> ClusterFacts:

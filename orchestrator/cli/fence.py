@@ -16,7 +16,6 @@ from orchestrator.cli.common import (
     connect_and_look_at_nodes,
     connect_to_nodes,
     journal_path,
-    look_at_all_nodes,
     read_config,
     require_known_node,
     wall_clock,
@@ -24,6 +23,7 @@ from orchestrator.cli.common import (
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.node.lease import describe_this_run
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, evidence_victim_runs, fence_node, manual_power_off_advice
 from orchestrator.run.journal import Journal, JournalError, Record, last_known_identifiers

@@ -19,6 +19,7 @@ from orchestrator.cli.journal import journals_on_this_machine
 from orchestrator.cli.moments import FORMS, Moment
 from orchestrator.config import Config, load
 from orchestrator.errors import ConfigError
+from orchestrator.node_call import ask_each
 from orchestrator.render import make_console
 from orchestrator.run.journal import JournalError, records_newest_first
 from orchestrator.text.wrap_text import wrap_to_width
@@ -27,6 +28,7 @@ from orchestrator.web.report import local_time, render_report
 from states.abilities.history.incident_words import (
     KIND_WORDS,
     describe_cause,
+    describe_past_job,
     describe_verify,
     incident_events,
     summarize_history,
@@ -34,6 +36,7 @@ from states.abilities.history.incident_words import (
 )
 from states.abilities.history.incidents import History, Incident, IncidentKind, history_from_records
 from states.abilities.history.records import HistoryRecord, deed_from_journal
+from states.model.job import JobKind
 
 STYLES = {
     IncidentKind.OUTAGE: "bold red",
@@ -48,7 +51,7 @@ EARLIER_SECONDS = 86400.0
 @click.command()
 @click.option("--since", type=Moment(), default="30d", show_default=True, help=f"From when: {FORMS}.")
 @click.option("--until", type=Moment(), help="Until when, in the same way. Without it: now.")
-@click.option("-v", "--verbose", is_flag=True, help="Also print the course of each incident.")
+@click.option("-v", "--verbose", is_flag=True, help="Also print the course of each incident, and every backup.")
 @click.option(
     "--html", type=click.Path(dir_okay=False, path_type=Path), help="Write a report for the period to this one file."
 )
@@ -115,9 +118,8 @@ async def _records_on_nodes(config: Config, skipped: dict[str, str]) -> list[His
         except NodeHistoryError as error:
             skipped[node] = str(error)
 
-    async with connect_to_nodes(config, compare=False) as remote, anyio.create_task_group() as group:
-        for node in config.node_names:
-            group.start_soon(read_node, node)
+    async with connect_to_nodes(config, compare=False) as remote:
+        await ask_each(config.node_names, read_node)
     return found
 
 
@@ -129,10 +131,14 @@ def _write_report(path: Path, page: str) -> None:
 
 
 def _print_history(out: Console, cluster: str, found: History, *, verbose: bool) -> None:
-    """Print the incidents, the verifies and the totals. The newest incident and the totals come last, where a terminal
+    """Print the incidents, the jobs, the verifies and the totals. The newest incident and the totals come last, where a terminal
     shows them."""
     for incident in found.incidents:
         _print_incident(out, incident, verbose=verbose)
+    backups = [job for job in found.jobs if job.about == JobKind.BACKUP.value]
+    for job in found.jobs:
+        if verbose or job not in backups[:-1]:  # a supervisor starts them every day
+            _print_indented(out, f"{local_time(job.at):%Y-%m-%d %H:%M:%S}  {describe_past_job(job)}", 0)
     for verify in {one.about: one for one in found.verifies}.values():
         _print_indented(out, f"{local_time(verify.at):%Y-%m-%d %H:%M:%S}  {describe_verify(verify)}", 0)
     since, until = local_time(found.since), local_time(found.until)

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 import anyio
 from attrs import define, field
 
-from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, wall_clock
+from orchestrator.cli.common import connect_to_nodes, wall_clock
 from orchestrator.config import Config
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.node_call import run_program

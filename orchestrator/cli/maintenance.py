@@ -13,6 +13,7 @@ from orchestrator.cli import completers
 from orchestrator.cli.common import connect_to_nodes, read_config, require_known_node
 from orchestrator.config import Config
 from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.node_call import ask_each
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.model.goal import RefusalKind, Refused
@@ -72,9 +73,8 @@ async def _set_maintenance_marks(config: Config, nodes: tuple[str, ...], words: 
         if isinstance(outcome, CommandExited) and b"==taken-down" in outcome.stdout:
             down.add(name)
 
-    async with connect_to_nodes(config, compare=False) as remote, anyio.create_task_group() as group:
-        for name in nodes:
-            group.start_soon(set_mark_on_node, name)
+    async with connect_to_nodes(config, compare=False) as remote:
+        await ask_each(nodes, set_mark_on_node)
     told = " and ".join(name for name in nodes if name not in missed | failed)
     others = f" ({told} has it already)" if told else ""
     if missed:

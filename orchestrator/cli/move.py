@@ -4,39 +4,38 @@ from __future__ import annotations
 
 import json
 import time
+from functools import partial
 from pathlib import Path
 
 import anyio
 import click
-from attrs import asdict, evolve
+from attrs import asdict
 
+from orchestrator.abilities.up_down.move import move_service
+from orchestrator.abilities.up_down.shares_before_move import require_shares_to_open_without
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
-    connect_and_look_at_nodes,
     connect_to_nodes,
-    look_at_all_nodes,
     read_config,
     require_known_node,
     require_known_service,
     verbose_option,
 )
 from orchestrator.cli.differences import warn_of_differences
+from orchestrator.cli.invocation import open_invocation
 from orchestrator.cli.move_addresses import move_addresses
-from orchestrator.cli.shares_before_move import require_shares_to_open_without
-from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
 from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move
-from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
+from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.layers.connections.open_files import OpenFiles, open_files_script, parse_open_files, protocols_of
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node_call import script_output
 from orchestrator.render.open_files import open_files_lines
 from orchestrator.render.progress_screen import ProgressScreen
-from orchestrator.run.journal import Journal
 from states.machines.layer_state import node_to_run_service
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused, Step
 from states.model.profiles import layer_spec_by_name
-from states.model.service_checks import layers_moving_with_service
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action
 
@@ -80,13 +79,6 @@ class DowntimeMeasuringScreen(ProgressScreen):
         return round((back if added and self.began < back < self.ended else self.ended) - self.began, 1)
 
 
-def _node_running_service(config: Config, service: str) -> str:
-    """The node on which a fresh look shows all of the service Up; "" if there is none."""
-    layers = layers_moving_with_service(goal_for_service_move(config, service), config.service[service].resource)
-    nodes = anyio.run(connect_and_look_at_nodes, config).nodes
-    return next((node.name for node in nodes if all(node.layer(one.name).state is Layer.UP for one in layers)), "")
-
-
 async def _look_before_move(config: Config, service: str, to: str | None) -> tuple[ClusterFacts, OpenFiles]:
     """The nodes, and the files that clients have open on the node that the service is to leave."""
     section = config.service[service]
@@ -107,31 +99,6 @@ def _print_result(config: Config, service: str, node: str, sent: int, pause: flo
     what = "The address" if section.address and not section.address_first else "It"
     away = "" if pause is None else f" {what} was away for {pause:.1f} s."
     click.echo(f"{service} runs on {node}.{away}" if sent else f"Nothing to do: {service} runs on {node} already.")
-
-
-def _roll_back_failed_move(
-    config: Config, service: str, way: tuple[str, str], error: RefusedError, journal: Journal, screen: ProgressScreen
-) -> None:
-    """After a failed move, start the service on its old node, unless the service runs somewhere. `way`: from, to."""
-    here, there = way
-    node = _node_running_service(config, service)
-    if node:
-        click.echo(f"{service} {'still ' if node == here else ''}runs on {node}.", err=True)
-        return
-    screen.show_message(f"{service} cannot run on {there}. Starting it again on {here}.")
-    back = goal_for_service_move(config, service, here)
-    try:
-        run_to_goal(
-            config, evolve(back, resources=tuple(evolve(one, forced=True) for one in back.resources)), journal, screen
-        )
-    except OrchestrateError as again:
-        if _node_running_service(config, service) != here:
-            raise StepFailedError(
-                f"{service} was stopped, and may not run on any node now.\n"
-                f"  seen: on {there}: {error.refused.evidence}; on {here}: {again}\n"
-                "  next: remove these causes; then: orchestrate up"
-            ) from error
-    click.echo(f"{service} runs on {here} again.", err=True)
 
 
 def _other_node(config: Config, name: str) -> str:
@@ -227,22 +194,19 @@ def _move_service(
     there = to or next(name for name in goal.resources[0].nodes if name != here)
     if there not in goal.resources[0].nodes:
         raise ConfigError(f"{there} has no storage. {service} can run on {' or '.join(goal.resources[0].nodes)}")
-    if there != here and service == config.samba_service:
-        anyio.run(require_shares_to_open_without, config, facts, here, f"move {service} to {there}")
-    is_asked = there != here and (as_json or not quiet)
-    listed["findings"] = warn_of_differences(config, facts, (service,), quiet=quiet) if is_asked else []
-    for line in () if quiet or as_json else open_files_lines(in_use):
-        click.echo(line, err=True)
-    with open_journal_and_screen(obj, config, quiet=quiet, kind=DowntimeMeasuringScreen) as (journal, screen):
+    with open_invocation(obj, config, quiet=quiet, kind=DowntimeMeasuringScreen) as typed:
+        screen = typed.screen
         assert isinstance(screen, DowntimeMeasuringScreen)  # noqa: S101 - narrows the type
-        try:
-            reached, after, sent = run_to_goal(config, goal_for_service_move(config, service, there), journal, screen)
-        except RefusedError as error:
-            if screen.began is not None:  # else no stop was sent
-                _roll_back_failed_move(config, service, (here, there), error, journal, screen)
-            raise
-    for warning in () if quiet else reached.warnings:
-        click.echo(f"warning: {warning}", err=True)
+        if there != here and service == config.samba_service:
+            anyio.run(require_shares_to_open_without, typed, facts, here, f"move {service} to {there}")
+        is_asked = there != here and (as_json or not quiet)
+        listed["findings"] = warn_of_differences(config, facts, (service,), quiet=quiet) if is_asked else []
+        if not (quiet or as_json) and (lines := "\n".join(open_files_lines(in_use))):
+            click.echo(lines, err=True)
+        tell = partial(click.echo, err=True)
+        reached, after, sent = anyio.run(move_service, typed, service, there, lambda: screen.began is not None, tell)
+    if reached.warnings and not quiet:
+        click.echo("\n".join(f"warning: {warning}" for warning in reached.warnings), err=True)
     pause = screen.seconds_away(after.node(there), service)
     if as_json:
         click.echo(json.dumps({"service": service, "node": there, "steps_sent": sent, "pause_seconds": pause} | listed))

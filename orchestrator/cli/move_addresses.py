@@ -9,10 +9,10 @@ import anyio
 import click
 from attrs import evolve
 
+from orchestrator.abilities.up_down.reach import run_to_goal
+from orchestrator.abilities.up_down.shares_before_move import require_shares_to_open_without
 from orchestrator.advice_output import add_current_config_flag
-from orchestrator.cli.common import connect_and_look_at_nodes
-from orchestrator.cli.shares_before_move import require_shares_to_open_without
-from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
+from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
 from orchestrator.render.addresses import address_lines, addresses_to_json
 from states.machines.addresses import recorded_move
@@ -23,13 +23,13 @@ def move_addresses(obj: dict[str, Path | None], config: Config, emptied: str, *,
     """Take the addresses away from the node `emptied`, or give them back if `emptied` is "". Raises the errors of
     `run_to_goal`."""
     goal = evolve(config.build_goal(Direction.UP), empties=emptied, cluster="")
-    if config.share:
-        before = anyio.run(connect_and_look_at_nodes, config)
-        returning = recorded_move(before).node
-        giver = emptied or next((one for one in config.storage_nodes if returning and one != returning), "")
-        anyio.run(require_shares_to_open_without, config, before, giver, f"move addresses from {giver}")
-    with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
-        _, facts, sent = run_to_goal(config, goal, journal, screen, waits=False)
+    with open_invocation(obj, config, quiet=quiet) as typed:
+        if config.share:
+            before = anyio.run(typed.look)
+            returning = recorded_move(before).node
+            giver = emptied or next((one for one in config.storage_nodes if returning and one != returning), "")
+            anyio.run(require_shares_to_open_without, typed, before, giver, f"move addresses from {giver}")
+        _, facts, sent = run_to_goal(typed, goal, waits=False)
     if as_json:
         click.echo(json.dumps(addresses_to_json(config, facts) | {"steps_sent": sent}))
     elif not quiet:

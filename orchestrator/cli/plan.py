@@ -15,7 +15,7 @@ from attrs import evolve
 from orchestrator.abilities.backup.nodes import nodes_with
 from orchestrator.abilities.preparation.look import read_preparation_plan
 from orchestrator.abilities.versions.full_copy import full_copy_findings
-from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, look_at_all_nodes, read_config
+from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, read_config
 from orchestrator.cli.error_report import ErrorReport
 from orchestrator.cli.migrate import show_migration
 from orchestrator.config import Config
@@ -23,6 +23,7 @@ from orchestrator.config.service_move_goal import goals_to_restart_node
 from orchestrator.drbd.definitions.checksum_line import without_checksum
 from orchestrator.drbd.definitions.definition_problems import resource_file_path
 from orchestrator.errors import RefusedError
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.render import print_plan
 from states.abilities.upgrade.plan import next_node_to_upgrade
 from states.health.rhcs_migration import TARGET_PROFILES

@@ -3,33 +3,34 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
 import anyio
 import click
 
-from orchestrator.abilities.placing.files import Placement
 from orchestrator.abilities.placing.on_node import Action
 from orchestrator.abilities.recovery.print_put_back import count_in_words, put_back_as_json, put_back_lines
 from orchestrator.abilities.recovery.put_back import (
+    Outcomes,
     PreparedVolume,
     SavedVolume,
     prepare,
+    put_files_back,
     read_archive,
     refuse_if_split,
     refuse_without_room,
 )
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
-from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, look_at_all_nodes, read_config
+from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config
+from orchestrator.cli.invocation import carry_out_job
 from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.config import Config
 from orchestrator.errors import StepFailedError
+from orchestrator.node.look_at_all import look_at_all_nodes
 
 SOMETHING_TO_DO = 10
-Outcomes = list[tuple[PreparedVolume, Sequence[Placement]]]
 
 
 @click.command(name="put-back")
@@ -58,7 +59,12 @@ def put_back(obj: dict[str, Path | None], archive: Path, only_plan: bool, yes: b
     if not only_plan:
         if wanted and not yes:
             confirm_or_abort(f"Put back {count_in_words(wanted)}?")
-        outcomes = anyio.run(_place_all, config, volumes)
+        with progress_bars(in_bytes=False) as progress:
+            outcomes = carry_out_job(
+                obj,
+                config,
+                partial(put_files_back, archive=str(archive.absolute()), volumes=volumes, progress=progress),
+            )
     placements = [one for _, placements in outcomes for one in placements]
     if as_json:
         click.echo(json.dumps({"done": not only_plan, "mounts": [put_back_as_json(*one) for one in outcomes]}))
@@ -99,13 +105,3 @@ async def _prepare_all(config: Config, saved: list[SavedVolume]) -> list[Prepare
             refuse_if_split(config, facts, resource)
         with progress_bars(in_bytes=False) as progress:
             return [await prepare(remote, facts, one, progress) for one in saved]
-
-
-async def _place_all(config: Config, volumes: list[PreparedVolume]) -> Outcomes:
-    outcomes: Outcomes = []
-    async with connect_to_nodes(config, compare=False) as remote:
-        with progress_bars(in_bytes=False) as progress:
-            for one in volumes:
-                shown = partial(progress, f"putting files back into {one.preview.mount.path}")
-                outcomes.append((one, await one.placer.place(remote.transport, one.preview, shown)))
-    return outcomes

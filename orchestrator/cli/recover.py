@@ -53,14 +53,17 @@ from orchestrator.cli.common import (
     require_known_resource,
     wall_clock,
 )
-from orchestrator.cli.up_down import open_journal_and_screen, print_run_outcome
+from orchestrator.cli.invocation import open_invocation
+from orchestrator.cli.up_down import print_run_outcome
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.render.split_brain import print_split_brain_assessment
 from orchestrator.run.engine import Engine
+from orchestrator.run.job import JobSite
 from orchestrator.run.journal import Journal, last_known_identifiers
+from orchestrator.run.progress_listener import SilentProgressListener
 from states.abilities.recovery.assessment import (
     SplitBrainAssessment,
     assess_split_brain,
@@ -69,6 +72,7 @@ from states.abilities.recovery.assessment import (
 )
 from states.abilities.recovery.rules import hung_layer_names
 from states.diagnosis import diagnose_without_evidence
+from states.machines.requests import COMPARE_FILES
 from states.machines.resource import worst_pair
 from states.model.consent import Consent
 from states.model.facts import ClusterFacts
@@ -212,7 +216,8 @@ def _recover(
     --shown."""
     (victim, shown), (whole, facts) = chosen, look()
     goal, found = assess_chosen_pair(whole, facts, names, config.nodes_with_fence_agent, victim, shown)
-    with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
+    with open_invocation(obj, config, quiet=quiet) as typed:
+        journal, screen = typed.journal, typed.screen
         reports = RecoveryReportWriter(journal, saving.folder, screen)
         late = reports.write_missing_reports(goal, facts, found)
         found = tuple(one for one in found if one.resource not in late)
@@ -293,7 +298,8 @@ def _withdraw_victim_choices(
                     screen,
                 )
 
-    with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
+    with open_invocation(obj, config, quiet=quiet) as typed:
+        journal, screen = typed.journal, typed.screen
         withdrawn = {name: anyio.run(withdraw_for_resource, name) for name in names}
         for name, nodes in withdrawn.items():
             named = " and ".join(nodes)
@@ -406,9 +412,11 @@ async def _list_differing_files(
                 continue
             compare = partial(approximate_file_report, remote, VictimAndSurvivor(one.resource, victim, survivor))
             try:
-                reports[one.token] = await run_with_busy_notice(
-                    f"comparing the files of {one.resource} on both nodes", compare, quiet=quiet
-                )
+                with Journal(journal_path(config), wall_clock) as journal:
+                    site = JobSite(remote, journal, SilentProgressListener(), new_holder_and_run_id()[0], wall_clock)
+                    step = partial(site.carry_out, COMPARE_FILES, victim, facts, compare)
+                    notice = f"comparing the files of {one.resource} on both nodes"
+                    reports[one.token] = await run_with_busy_notice(notice, step, quiet=quiet)
             except StepFailedError as why:  # the rest of the evidence is worth showing all the same
                 unseen = f"no file could be read: {why}"
                 reports[one.token] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))

@@ -18,6 +18,7 @@ from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_to_nodes, wall_clock
 from orchestrator.config import Config, load
 from orchestrator.errors import ConfigError, StepFailedError
+from orchestrator.node_call import ask_each
 from orchestrator.render import make_console, print_wrapped
 from orchestrator.supervisor.listeners.alert_channels import senders_by_channel
 from orchestrator.supervisor.listeners.alerts import LIMIT, AlertMessage, NotDeliveredError
@@ -152,7 +153,5 @@ async def _attempt_all(attempts: dict[str, Attempt]) -> dict[str, str]:
         except (NotDeliveredError, TimeoutError) as error:
             failures[name] = sanitize_text(str(error)) or f"no answer within {LIMIT:.0f} s"
 
-    async with anyio.create_task_group() as group:
-        for name in attempts:
-            group.start_soon(attempt, name)
+    await ask_each(attempts, attempt)
     return {name: failures[name] for name in attempts if name in failures}

@@ -13,10 +13,11 @@ from attrs import asdict, frozen
 
 from orchestrator.abilities.speed.measure import LOAD_SECONDS, Measurement, SpeedTest
 from orchestrator.cli.busy_notice import run_with_busy_notice
-from orchestrator.cli.common import connect_to_nodes, look_at_all_nodes, read_config
+from orchestrator.cli.common import connect_to_nodes, read_config
 from orchestrator.config import Config
 from orchestrator.config.mount_options import options_for_shares
 from orchestrator.errors import ConfigError
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.render import make_console, print_wrapped
 from states.abilities.speed.limits import Limit, Load, Verdict, judge
 from states.health.resync_summary import running_resyncs

@@ -17,7 +17,6 @@ from orchestrator.cli.common import (
     complete_config_from_nodes,
     connect_to_nodes,
     journal_path,
-    look_at_all_nodes,
     make_transport,
     wall_clock,
 )
@@ -26,6 +25,7 @@ from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError
 from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.node.lease import own_holder_id
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.probes.all_probes import alarms_among, ask_probes
 from orchestrator.probes.health import repair_policies
 from orchestrator.probes.probe import Question

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -12,7 +12,8 @@ from pathlib import Path
 import anyio
 import click
 
-from orchestrator.abilities.updates.apt import ShowPercent, download_updates, install_updates, look_for_updates
+from orchestrator.abilities.updates.apt import ShowPercent
+from orchestrator.abilities.updates.job import find_updates, update_nodes
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import (
     connect_and_look_at_nodes,
@@ -21,24 +22,20 @@ from orchestrator.cli.common import (
     read_config,
     verbose_option,
 )
+from orchestrator.cli.invocation import open_invocation
 from orchestrator.cli.progress_bars import progress_bars
-from orchestrator.cli.up_down import open_journal_and_screen, print_run_outcome, run_rolling_job, start_all_before_job
+from orchestrator.cli.up_down import print_run_outcome
 from orchestrator.config import Config
-from orchestrator.errors import RefusedError
 from orchestrator.render import make_console, print_next_step, print_wrapped
-from orchestrator.render.progress_screen import ProgressScreen
-from orchestrator.run.lease_holder import require_no_job
-from orchestrator.run.rolling_job import JobRequest, NodeWork, WorkOnNode
-from states.abilities.updates.plan import NodeUpdates, nodes_to_update, refuse_updates
-from states.health.serving_summary import summarize_serving
-from states.machines.rolling import Rolling
+from orchestrator.run.job_records import require_no_job
+from states.abilities.updates.plan import NodeUpdates, nodes_to_update
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.job import JobKind
 from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
 from states.planning.unfinished_work_summary import describe_unfinished_work
-from states.rules.jobs import job_to_resume, seen_job
+from states.rules.jobs import job_to_resume, seen_jobs
 
 SOMETHING_TO_DO = 10
 NAMED_PACKAGES = 12
@@ -58,12 +55,9 @@ def update(obj: dict[str, Path | None], only_plan: bool, reboot: bool, as_json: 
     data are UpToDate. At the first trouble the command ends, and the other node goes on serving."""
     config = read_config(obj)
     goal, facts = config.build_goal(Direction.UP), anyio.run(connect_and_look_at_nodes, config)
-    if not only_plan and (job := seen_job(facts)) is not None and job.has_holder:  # else apt is waited for
-        require_no_job(facts, new_holder_and_run_id()[0])
-    looking = partial(run_with_busy_notice, "looking for updates", partial(_look_on_all_nodes, config), quiet=quiet)
-    found = anyio.run(looking)
-    if refused := refuse_updates(found, config.storage_nodes if config.samba.clustering == "ctdb" else ()):
-        raise RefusedError(refused)
+    if not only_plan and any(seen.has_holder for seen in seen_jobs(facts)):  # else apt is waited for
+        require_no_job(facts, new_holder_and_run_id()[0], JobKind.UPDATE)
+    found = anyio.run(partial(run_with_busy_notice, "looking for updates", partial(_find, config), quiet=quiet))
     if not (as_json or quiet):
         click.echo("\n".join(map(_describe, found)))
     listed = {one.node: {"packages": one.new, "kept_back": one.kept_back} for one in found}
@@ -74,19 +68,10 @@ def update(obj: dict[str, Path | None], only_plan: bool, reboot: bool, as_json: 
         if not due:
             _warn_if_not_everything_runs(goal, facts)
         return SOMETHING_TO_DO if due else 0
-    for updates in due:
-        if updates.new:
-            with _percent_bar(f"{updates.node}: downloading", quiet=quiet) as show:
-                anyio.run(_download, config, updates.node, show)
-    with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
-        facts = anyio.run(connect_and_look_at_nodes, config)  # a download can take an hour
-        resumed = job_to_resume(facts, JobKind.UPDATE, reboots=reboot)
-        before = start_all_before_job(config, facts, resumed, journal, screen)
-        due = nodes_to_update(found, summarize_serving(goal, before.facts).nodes, reboot=reboot, resumed=resumed) or due
-        works = [_update_work(updates, screen, quiet=quiet) for updates in due]
-        done = run_rolling_job(config, JobRequest(JobKind.UPDATE, goal, works, reboot, resumed), journal, screen)
+    with open_invocation(obj, config, quiet=quiet) as typed:
+        done = update_nodes(typed, due, partial(_percent_bar, quiet=quiet), reboot=reboot)
     more = {"updates": listed, "rebooted": done.rebooted}
-    print_run_outcome(config, *done.outcome.after(before), as_json=as_json, quiet=quiet, more=more)
+    print_run_outcome(config, *done.outcome, as_json=as_json, quiet=quiet, more=more)
     return 0
 
 
@@ -108,31 +93,12 @@ def _warn_if_not_everything_runs(goal: Goal, facts: ClusterFacts) -> None:
         print_next_step(next_step(goal, facts), sys.stderr)
 
 
-def _update_work(updates: NodeUpdates, screen: ProgressScreen, *, quiet: bool) -> NodeWork:
-    async def install(on: WorkOnNode) -> bool:
-        screen.show_message(f"Installing the updates on {updates.node}.")
-        with _percent_bar(f"{updates.node}: installing", quiet=quiet) as show_here:
-
-            def show(percent: float) -> None:
-                show_here(percent)
-                on.show_percent(percent)
-
-            return await install_updates(on.remote, updates, show, on.guard)
-
-    return NodeWork(updates.node, {Rolling.OLD_PACKAGES: install} if updates.new else {}, updates.needs_reboot)
-
-
 @contextmanager
 def _percent_bar(what: str, *, quiet: bool) -> Iterator[ShowPercent]:
     with progress_bars(in_bytes=False) as show:
         yield lambda percent: None if quiet else show(what, round(10 * percent), 1000)
 
 
-async def _look_on_all_nodes(config: Config) -> Sequence[NodeUpdates]:
+async def _find(config: Config) -> list[NodeUpdates]:
     async with connect_to_nodes(config) as remote:
-        return [await look_for_updates(remote, node) for node in (*config.storage_nodes, *config.quorum_only_nodes)]
-
-
-async def _download(config: Config, node: str, show: ShowPercent) -> None:
-    async with connect_to_nodes(config) as remote:
-        await download_updates(remote, node, show)
+        return await find_updates(remote)

@@ -13,6 +13,8 @@ import click
 from orchestrator.abilities.recovery.extents import Extents
 from orchestrator.abilities.recovery.save_differing_blocks import save_differing_blocks
 from orchestrator.abilities.recovery.save_request import SaveRequest, volume_numbers
+from orchestrator.abilities.up_down.invocation import Invocation
+from orchestrator.abilities.up_down.reach import run_to_goal
 from orchestrator.abilities.verify.look import SECTORS_PER_BLOCK
 from orchestrator.abilities.verify.run import VerifyOutcome, begin_data_generation
 from orchestrator.abilities.verify.run import run_online_verify as compare
@@ -21,18 +23,17 @@ from orchestrator.cli.common import (
     connect_and_look_at_nodes,
     connect_to_nodes,
     journal_path,
-    look_at_all_nodes,
     new_holder_and_run_id,
     read_config,
     require_known_resource,
     require_storage_node,
     wall_clock,
 )
-from orchestrator.cli.up_down import open_journal_and_screen, run_to_goal
+from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
 from orchestrator.errors import OrchestrateError, RefusedError
-from orchestrator.render.progress_screen import ProgressScreen
-from orchestrator.run.journal import Journal, Record
+from orchestrator.node.look_at_all import look_at_all_nodes
+from orchestrator.run.journal import Record
 from states.abilities.verify.rules import why_repair_cannot_run
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
@@ -64,14 +65,14 @@ def verify(obj: dict[str, Path | None], resource: str, bad: str | None, as_json:
     if bad is not None:  # before hours of reading
         require_storage_node(config, bad)
         apart = not _require_repairable_pair(config, resource, bad).is_connected
-    with open_journal_and_screen(obj, config, quiet=quiet) as (journal, screen):
-        begun = _extents_of_interrupted_repair(journal.past, resource, bad) if bad is not None and apart else {}
+    with open_invocation(obj, config, quiet=quiet) as typed:
+        begun = _extents_of_interrupted_repair(typed.journal.past, resource, bad) if bad is not None and apart else {}
         if bad is not None and begun:
-            found = _save_and_resync_bad_blocks(config, resource, bad, begun, journal, screen)
+            found = _save_and_resync_bad_blocks(config, resource, bad, begun, typed)
         else:
-            found = _verify_to_the_end(config, resource, journal, screen)
+            found = _verify_to_the_end(config, resource, typed)
             if bad is not None and found.compared.blocks:
-                found = _journal_and_repair_bad_extents(config, found, bad, journal, screen)
+                found = _journal_and_repair_bad_extents(config, found, bad, typed)
     if as_json:
         click.echo(json.dumps(verify_result_to_json(found)))
     elif not quiet:
@@ -85,9 +86,9 @@ class VerifyLeftRunningError(OrchestrateError):
     code = 130
 
 
-def _verify_to_the_end(config: Config, resource: str, journal: Journal, screen: ProgressScreen) -> VerifyOutcome:
+def _verify_to_the_end(config: Config, resource: str, typed: Invocation) -> VerifyOutcome:
     try:
-        return anyio.run(_run_online_verify, config, resource, journal, screen)
+        return anyio.run(_run_online_verify, config, resource, typed)
     except KeyboardInterrupt as interrupt:
         raise VerifyLeftRunningError(
             f"interrupted\n  If the verify of {resource} has begun, DRBD goes on with it to the last block.\n"
@@ -95,24 +96,22 @@ def _verify_to_the_end(config: Config, resource: str, journal: Journal, screen: 
         ) from interrupt
 
 
-async def _run_online_verify(config: Config, resource: str, journal: Journal, screen: ProgressScreen) -> VerifyOutcome:
+async def _run_online_verify(config: Config, resource: str, typed: Invocation) -> VerifyOutcome:
     name, run_id = new_holder_and_run_id()
-    with screen:
+    with typed.screen:
         async with connect_to_nodes(config) as remote:
             return await compare(
                 remote,
-                journal,
+                typed.journal,
                 config.build_goal(Direction.UP),
                 config.wanted_resource_state(resource),
                 name,
                 run_id,
-                screen,
+                typed.screen,
             )
 
 
-def _journal_and_repair_bad_extents(
-    config: Config, found: VerifyOutcome, bad: str, journal: Journal, screen: ProgressScreen
-) -> VerifyOutcome:
+def _journal_and_repair_bad_extents(config: Config, found: VerifyOutcome, bad: str, typed: Invocation) -> VerifyOutcome:
     """Write down which blocks of the bad side differ, then replace them."""
     volumes = {
         number: (Extents.from_runs(one.runs), one.blocks)
@@ -122,15 +121,15 @@ def _journal_and_repair_bad_extents(
     _require_repairable_pair(
         config, found.resource, bad, complete=all(places.block_count == blocks for places, blocks in volumes.values())
     )
-    screen.show_message(format_verify_result(found).splitlines()[0])
-    screen.show_message(
+    typed.screen.show_message(format_verify_result(found).splitlines()[0])
+    typed.screen.show_message(
         "If this is interrupted, type the same command again before `orchestrate up`, which overwrites these blocks of "
         f"{bad}."
     )
     runs = {str(number): [list(run) for run in places.runs] for number, (places, _) in volumes.items()}
-    journal.write({"kind": "repairing", "resource": found.resource, "node": bad, "volumes": runs})
+    typed.journal.write({"kind": "repairing", "resource": found.resource, "node": bad, "volumes": runs})
     return _save_and_resync_bad_blocks(
-        config, found.resource, bad, {number: places for number, (places, _) in volumes.items()}, journal, screen
+        config, found.resource, bad, {number: places for number, (places, _) in volumes.items()}, typed
     )
 
 
@@ -148,21 +147,21 @@ def _extents_of_interrupted_repair(past: Iterable[Record], resource: str, bad: s
 
 
 def _save_and_resync_bad_blocks(
-    config: Config, resource: str, bad: str, volumes: dict[int, Extents], journal: Journal, screen: ProgressScreen
+    config: Config, resource: str, bad: str, volumes: dict[int, Extents], typed: Invocation
 ) -> VerifyOutcome:
     """Take the bad side down, save its blocks, and bring it up again: DRBD then copies the marked blocks. Then compare
     once more."""
-    run_to_goal(config, config.build_goal(Direction.DOWN, only=frozenset({bad})), journal, screen)
+    run_to_goal(typed, config.build_goal(Direction.DOWN, only=frozenset({bad})))
     for number, places in volumes.items():
         several = volume_numbers(config, resource, bad) != (None,)
         name = f"{resource}{f'-volume-{number}' if several else ''}-{bad}-{int(wall_clock())}.blocks"
         into = (journal_path(config).parent / "archives" / name).absolute()
         anyio.run(_save_bad_side_blocks, config, resource, number, bad, places, into)
-        screen.show_message(f"The blocks of {bad} are saved in {into}")
-        journal.write({"kind": "kept", "resource": resource, "node": bad, "place": str(into)})
+        typed.screen.show_message(f"The blocks of {bad} are saved in {into}")
+        typed.journal.write({"kind": "kept", "resource": resource, "node": bad, "place": str(into)})
     anyio.run(_make_good_side_newer, config, resource, bad, tuple(volumes))
-    run_to_goal(config, config.build_goal(Direction.UP), journal, screen)
-    return _verify_to_the_end(config, resource, journal, screen)
+    run_to_goal(typed, config.build_goal(Direction.UP))
+    return _verify_to_the_end(config, resource, typed)
 
 
 def _require_repairable_pair(config: Config, resource: str, bad: str, *, complete: bool = True) -> Pair:

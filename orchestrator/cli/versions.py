@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
 from functools import partial
 from itertools import groupby
@@ -13,11 +13,10 @@ from typing import Any
 
 import anyio
 import click
-from attrs import frozen
 
 from orchestrator.abilities.versions.copy_back import CHANGED, DELETED, FAILED, KEPT, NEW
 from orchestrator.abilities.versions.files import guard_settings
-from orchestrator.abilities.versions.node_commands import run_on_each, run_on_node
+from orchestrator.abilities.versions.pair import VersionedPair, delete_versions, look_at_versions, resume_writes
 from orchestrator.abilities.versions.paths import (
     PathInMount,
     format_time,
@@ -26,30 +25,26 @@ from orchestrator.abilities.versions.paths import (
     version_at,
     versions_of,
 )
-from orchestrator.abilities.versions.reports import read_reports
+from orchestrator.abilities.versions.restore import RestoreRequest, destroys
 from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.abilities.versions.take import TakenVersion, take_version
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
-from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, look_at_all_nodes, read_config
+from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config
+from orchestrator.cli.invocation import carry_out_job
 from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError, failure
-from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node.look_at_all import look_at_all_nodes
+from orchestrator.run.job import JobSite
 from orchestrator.text.sanitize import sanitize_text
-from states.abilities.versions.problems import GuardReport
 from states.abilities.versions.room import Room
 from states.abilities.versions.take import refuse_restore_without_room
-from states.model.facts import ClusterFacts
 from states.model.size_format import format_size
-from states.rules.backup import primary_nodes
 
 SOMETHING_TO_DO = 10
 SHOWN_NAMES = 10
-NAME_WEIGHT_BYTES = 16 << 10
-"""For the time left, looking at a name counts as much as writing so many bytes."""
 PLANNED = {
     NEW: "bring back",
     CHANGED: "overwrite",
@@ -79,49 +74,10 @@ def _read_versions_config(obj: dict[str, Path | None]) -> tuple[Config, GuardSet
     return config, settings
 
 
-@frozen
-class _Pair:
-    """The connection to the nodes, and what was seen on them. `reports` has only the nodes whose guards run."""
-
-    remote: NodeScriptRunner
-    facts: ClusterFacts
-    reports: dict[str, GuardReport]
-
-    @property
-    def reachable(self) -> list[str]:
-        return [node for node in self.remote.config.storage_nodes if self.facts.node(node).reachable]
-
-    @property
-    def versions(self) -> list[int]:
-        return sorted({at for one in self.reports.values() for at in one.versions})
-
-    def serving_node(self, at: int | None = None) -> str:
-        """Return a serving node that has the version `at`. Without `at`, return the serving node with the most
-        versions. Raises StepFailedError if there is no such node."""
-        config = self.remote.config
-        primaries = primary_nodes(self.facts, config.wanted_resource_state(versioned_resource(config)))
-        serving = [self.reports[node] for node in primaries if node in self.reports]
-        if not serving:
-            raise failure(
-                "The files cannot be reached", "no node serves them, and runs its guard", "orchestrate status"
-            )
-        best = max(serving, key=lambda one: (at in one.versions, len(one.versions)))
-        if at is not None and at not in best.versions:
-            then = "move the service to the other node with `orchestrate move`, and type the same again"
-            raise failure(f"{best.node} lacks the version of {format_time(at)}", "only the other node has it", then)
-        return best.node
-
-
 @asynccontextmanager
-async def _open_pair(config: Config) -> AsyncIterator[_Pair]:
+async def _open_pair(config: Config) -> AsyncIterator[VersionedPair]:
     async with connect_to_nodes(config, compare=False) as remote:
-        facts = await run_with_busy_notice("looking at the nodes", partial(look_at_all_nodes, remote))
-        answers = await read_reports(config, remote.transport, (one.name for one in facts.nodes if one.reachable))
-        yield _Pair(remote, facts, {node: one.report for node, one in answers.items() if one.report is not None})
-
-
-def _note(text: str) -> None:
-    click.echo(text, err=True)
+        yield await run_with_busy_notice("looking at the nodes", partial(look_at_versions, remote))
 
 
 def _count(number: int, noun: str) -> str:
@@ -137,21 +93,18 @@ def _count(number: int, noun: str) -> str:
 @click.pass_obj
 def take(obj: dict[str, Path | None], if_due: bool, as_json: bool) -> int:
     """Take a version now. Clients wait for a moment."""
-    taken = anyio.run(_take, *_read_versions_config(obj), if_due)
+    config, settings = _read_versions_config(obj)
+
+    async def look_and_take(site: JobSite) -> TakenVersion | None:
+        return await take_version(site, settings, await look_at_all_nodes(site.remote), if_due=if_due)
+
+    taken = carry_out_job(obj, config, look_and_take, notice="taking a version")
     if as_json:
         found = taken and {"at": taken.at, "nodes": taken.nodes, "left_out": taken.left_out}
         click.echo(json.dumps({"version": found, "frozen_seconds": taken and round(taken.frozen_seconds, 2)}))
     else:
         click.echo("No version is due." if taken is None else _describe_taken(taken))
     return 0
-
-
-async def _take(config: Config, settings: GuardSettings, if_due: bool = False) -> TakenVersion | None:
-    """Connect to the nodes, and take a version. Raises RefusedError and StepFailedError."""
-    async with connect_to_nodes(config, compare=False) as remote:
-        facts = await run_with_busy_notice("looking at the nodes", partial(look_at_all_nodes, remote))
-        work = partial(take_version, remote, settings, facts, _note, if_due=if_due)
-        return await run_with_busy_notice("taking a version", work)
 
 
 def _describe_taken(taken: TakenVersion) -> str:
@@ -208,12 +161,6 @@ async def _list_all(config: Config) -> tuple[object, list[str]]:
     return document, lines
 
 
-async def _read_history(pair: _Pair, place: PathInMount) -> Any:
-    """Read the history of a path: a row for each version, and a last row for the present."""
-    call = partial(run_on_node, pair.remote.transport, pair.serving_node(), "read its versions", "history")
-    return await call(mount=place.mount, names=place.names)
-
-
 def _similar_lines(place: PathInMount, paths: Iterable[str]) -> list[str]:
     lines = [f"  {shlex.quote(_shown(place.as_typed(path)))}" for path in paths if path.count("/") >= place.share_depth]
     return ["These names are similar:", *lines] if lines else []
@@ -221,7 +168,7 @@ def _similar_lines(place: PathInMount, paths: Iterable[str]) -> list[str]:
 
 async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[str]]:
     async with _open_pair(config) as pair:
-        rows = await _read_history(pair, place)
+        rows = await pair.history_of(place)
     lines = []
     for (kind, size, written), same in groupby(rows, lambda row: (row["kind"], row["bytes"], row["written"])):
         at = list(same)[-1]["at"]
@@ -236,87 +183,20 @@ async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[st
 # -- restore -----------------------------------------------------------------------------------------------------------
 
 
-@frozen
-class _Restore:
-    config: Config
-    settings: GuardSettings
-    source: PathInMount
-    target: PathInMount
-    deletes: bool
-    discards: bool
-
-    def _error_as_typed(self, error: str) -> str:
-        path, _, why = error.rpartition(": ")
-        for place in (self.source, self.target):
-            if path and "/".join((*place.names, "")).startswith(f"{path}/"):
-                return f"{place.as_typed(path)}: {why}"
-        return error
-
-    async def _call(
-        self, pair: _Pair, at: int, progress: Callable[[dict[str, int]], None], *, writes: bool, **more: bool
-    ) -> Any:
-        changes = await run_on_node(
-            pair.remote.transport,
-            pair.serving_node(at),
-            "restore the files" if writes else "compare the files",
-            "restore",
-            progress,
-            "correct that, and type the same again. To read how: orchestrate explain versions",
-            self._error_as_typed,
-            mount=self.source.mount,
-            at=at,
-            source=self.source.names,
-            target=self.target.names,
-            deletes=self.deletes,
-            writes=writes,
-            **more,
+async def _last_version_before_deletion(pair: VersionedPair, source: PathInMount, typed: str) -> int:
+    """Return the newest version that has a deleted path. Raises ConfigError if no version has the path. A path that
+    still exists is refused, too, because only its owner knows which version is the good one."""
+    *earlier, now = await pair.history_of(source)
+    having: list[int] = [row["at"] for row in earlier if row["kind"]]
+    if not having:
+        hint = _similar_lines(source, now.get("similar", ())) or ["Check how it is spelled"]
+        raise ConfigError("\n  ".join((f"no version has {_shown(typed)}.", *hint)))
+    if now["kind"]:
+        raise ConfigError(
+            f"{_shown(typed)} still exists, so name the version that you want with --at TIME.\n"
+            f"  To list its versions: orchestrate versions list {shlex.quote(_shown(typed))}"
         )
-        return changes | {"listed": [(kind, self.target.as_typed(path), why) for kind, path, why in changes["listed"]]}
-
-    async def _last_version_before_deletion(self, pair: _Pair, typed: str) -> int:
-        """Return the newest version that has a deleted path. Raises ConfigError if no version has the path. A path that
-        still exists is refused, too, because only its owner knows which version is the good one."""
-        *earlier, now = await _read_history(pair, self.source)
-        having: list[int] = [row["at"] for row in earlier if row["kind"]]
-        if not having:
-            hint = _similar_lines(self.source, now.get("similar", ())) or ["Check how it is spelled"]
-            raise ConfigError("\n  ".join((f"no version has {_shown(typed)}.", *hint)))
-        if now["kind"]:
-            raise ConfigError(
-                f"{_shown(typed)} still exists, so name the version that you want with --at TIME.\n"
-                f"  To list its versions: orchestrate versions list {shlex.quote(_shown(typed))}"
-            )
-        return max(having)
-
-    async def plan(self, typed: str, time: str | None) -> tuple[_Pair, int, dict[str, Any]]:
-        if time is not None:
-            parse_time(time)  # a mistake is reported before the nodes are asked
-        async with _open_pair(self.config) as pair:
-            at = version_at(pair.versions, time) if time else await self._last_version_before_deletion(pair, typed)
-            work = partial(self._call, pair, at, lambda _: None, writes=False)
-            return pair, at, await run_with_busy_notice("comparing the files", work)
-
-    async def carry_out(self, at: int, plan: dict[str, Any]) -> dict[str, Any]:
-        def weight(so_far: dict[str, Any]) -> int:
-            return int(so_far["written_bytes"] + so_far["seen"] * NAME_WEIGHT_BYTES)
-
-        async with _open_pair(self.config) as pair:
-            newer = [one for one in pair.versions if one > at]
-            if self.discards and newer:
-                await run_on_each(pair.remote.transport, pair.reachable, "delete versions", "delete", versions=newer)
-            elif not self.discards and _destroys(plan):
-                taken = await take_version(pair.remote, self.settings, pair.facts, _note)
-                click.echo(
-                    f"The files as they are now stay in the version of {format_time(taken.at if taken else 0)}.",
-                    err=True,
-                )
-            # clients have gone on working since the plan, and no version keeps that work
-            more = {"only_adds": True} if plan.get("knows_only_adds") and not _destroys(plan) else {}
-            with progress_bars(in_bytes=False) as progress:
-                done: dict[str, Any] = await self._call(
-                    pair, at, lambda so_far: progress("restoring", weight(so_far), weight(plan)), writes=True, **more
-                )
-        return done
+    return max(having)
 
 
 def _check_target(source: PathInMount, target: PathInMount, *, delete: bool) -> None:
@@ -331,8 +211,14 @@ def _check_target(source: PathInMount, target: PathInMount, *, delete: bool) -> 
         )
 
 
-def _destroys(plan: dict[str, Any]) -> bool:
-    return any(kind in plan["counts"] for kind in (CHANGED, DELETED))
+def _require_room_or_warn(pair: VersionedPair, request: RestoreRequest, changes: dict[str, Any]) -> None:
+    if request.discards:
+        later = sum(at > request.at for at in pair.versions)
+        click.echo(f"What is overwritten is lost. Later versions that are deleted: {later}", err=True)
+    elif refused := refuse_restore_without_room(
+        pair.reports.values(), changes["written_bytes"], destroys=destroys(changes)
+    ):
+        raise RefusedError(refused)
 
 
 def _lines_of(changes: dict[str, Any], kinds: Iterable[str]) -> Iterable[str]:
@@ -352,7 +238,7 @@ def _changes_to_json(changes: dict[str, Any]) -> dict[str, object]:
     }
 
 
-def _print_restored(pair: _Pair, path: str, at: int, changes: dict[str, Any]) -> None:
+def _print_restored(pair: VersionedPair, path: str, at: int, changes: dict[str, Any]) -> None:
     part = "only a part of " if FAILED in changes["counts"] else ""
     done = f"Restored {part}{_shown(path)} from the version of {format_time(at)}."
     click.echo("\n".join((done, *_lines_of(changes, [FAILED]))))
@@ -405,25 +291,30 @@ def restore(
     source, target = parse_path(config, path), parse_path(config, path if to is None else to)
     if to is not None:
         _check_target(source, target, delete=delete)
-    work = _Restore(config, settings, source, target, delete, discard_newer)
-    pair, at, changes = anyio.run(work.plan, path, time)
+    if time is not None:
+        parse_time(time)  # a mistake is reported before the nodes are asked
+
+    async def compare() -> tuple[VersionedPair, RestoreRequest, dict[str, Any]]:
+        async with _open_pair(config) as pair:
+            at = version_at(pair.versions, time) if time else await _last_version_before_deletion(pair, source, path)
+            request = RestoreRequest(source, target, at, delete, discard_newer)
+            return pair, request, await run_with_busy_notice("comparing the files", partial(request.compare, pair))
+
+    pair, request, changes = anyio.run(compare)
+    at = request.at
     count = sum(changes["counts"].get(kind, 0) for kind in (NEW, CHANGED, DELETED))
     if not (as_json and (only_plan or yes)):
         click.echo("\n".join((f"From the version of {format_time(at)}:", *_lines_of(changes, PLANNED))), err=as_json)
-    if count and discard_newer:
-        _note(f"What is overwritten is lost. Later versions that are deleted: {sum(one > at for one in pair.versions)}")
-    if count and not discard_newer:
-        refused = refuse_restore_without_room(
-            pair.reports.values(), changes["written_bytes"], destroys=_destroys(changes)
-        )
-        if refused is not None:
-            raise RefusedError(refused)
+    if count:
+        _require_room_or_warn(pair, request, changes)
     if count and not only_plan:
         if not yes:
             things = "1 file or folder" if count == 1 else f"{count} files and folders"
-            verb = "Change" if _destroys(changes) else "Restore"
+            verb = "Change" if destroys(changes) else "Restore"
             confirm_or_abort(f"{verb} {things}, and write {format_size(changes['written_bytes'] / 1024)}?")
-        changes = anyio.run(work.carry_out, at, changes)
+        with progress_bars(in_bytes=False) as progress:
+            copy_back = partial(request.carry_out, settings=settings, plan=changes, show=partial(progress, "restoring"))
+            changes = carry_out_job(obj, config, copy_back)
     if as_json:
         click.echo(json.dumps({"done": not only_plan, "at": at, **_changes_to_json(changes)}))
     elif not count:
@@ -456,19 +347,14 @@ def delete(obj: dict[str, Path | None], time: str | None, everything: bool, yes:
             raise ConfigError(f"there is no version of {time}.\n  To list them: `orchestrate versions list`")
     if not yes:
         confirm_or_abort(f"Delete {'every version' if chosen is None else _count(len(chosen), 'version')} for good?")
-    _print_deleted(config, anyio.run(_delete, config, chosen), as_json=as_json)
+    deleted = carry_out_job(obj, config, partial(delete_versions, chosen=chosen), notice="deleting")
+    _print_deleted(config, deleted, as_json=as_json)
     return 0
 
 
-async def _read_pair(config: Config) -> _Pair:
+async def _read_pair(config: Config) -> VersionedPair:
     async with _open_pair(config) as pair:
         return pair
-
-
-async def _delete(config: Config, chosen: list[int] | None) -> dict[str, list[int]]:
-    async with _open_pair(config) as pair:
-        work = partial(run_on_each, pair.remote.transport, pair.reachable, "delete versions", "delete", versions=chosen)
-        return await run_with_busy_notice("deleting", work)
 
 
 def _print_deleted(config: Config, deleted: dict[str, list[int]], *, as_json: bool) -> None:
@@ -496,20 +382,8 @@ def resume(obj: dict[str, Path | None], yes: bool, as_json: bool) -> int:
     has_room = len(pools) == len(pair.reachable) and all(one.room() is Room.ENOUGH for one in pools)
     if not yes and not has_room:
         confirm_or_abort("The oldest versions are deleted until the pools have room. That can be all of them. Go on?")
-    deleted = anyio.run(_resume, config, not has_room)
+    deleted = carry_out_job(obj, config, partial(resume_writes, makes_room=not has_room), notice="making room")
     _print_deleted(config, deleted, as_json=as_json)
     if not as_json:
         click.echo("Clients can write.")
     return 0
-
-
-async def _resume(config: Config, makes_room: bool) -> dict[str, list[int]]:
-    async with _open_pair(config) as pair:
-        on_each = partial(run_on_each, pair.remote.transport, pair.reachable)
-        deleted: dict[str, list[int]] = {node: [] for node in pair.reachable}
-        if not deleted:
-            raise failure("Writes stay stopped", "no node can be reached", "orchestrate status")
-        if makes_room:
-            deleted = await run_with_busy_notice("making room", partial(on_each, "make room", "make_room"))
-        await on_each("let clients write", "let_writes_go_on")
-    return deleted

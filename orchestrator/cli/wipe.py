@@ -8,21 +8,18 @@ from pathlib import Path
 import anyio
 import click
 
+from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
     confirm_or_abort,
     connect_and_look_at_nodes,
-    connect_to_nodes,
-    new_holder_and_run_id,
     read_config,
     require_known_resource,
     require_storage_node,
 )
-from orchestrator.cli.up_down import open_journal_and_screen
+from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError
-from orchestrator.render.progress_screen import ProgressScreen
-from orchestrator.run.journal import Journal
 from orchestrator.run.wipe import DiskToWipe, disks_to_wipe, wipe_disks
 from states.abilities.growth.steps import Disk
 
@@ -50,8 +47,8 @@ def wipe(obj: dict[str, Path | None], resource: str, nodes: tuple[str, ...], yes
     if used := [disk for disk in disks if not disk.blank]:
         if not yes:
             confirm_or_abort(f"All data on {'this disk' if len(used) == 1 else 'these disks'} will be lost. Wipe?")
-        with open_journal_and_screen(obj, config, quiet=False) as (journal, screen):
-            anyio.run(_wipe_disks, config, used, journal, screen)
+        with open_invocation(obj, config, quiet=False) as typed:
+            anyio.run(_wipe_disks, typed, used)
         click.echo(f"{'The disk is' if len(used) == 1 else 'The disks are'} blank.", err=as_json)
     if as_json:
         listed = [
@@ -71,7 +68,7 @@ def _require_volume(config: Config, resource: str, typed: str, node: str) -> int
     return int(typed)
 
 
-async def _wipe_disks(config: Config, disks: list[DiskToWipe], journal: Journal, screen: ProgressScreen) -> None:
-    with screen:
-        async with connect_to_nodes(config) as remote:
-            await wipe_disks(remote, journal, disks, *new_holder_and_run_id(), screen)
+async def _wipe_disks(typed: Invocation, disks: list[DiskToWipe]) -> None:
+    with typed.screen:
+        async with typed.connect() as remote:
+            await wipe_disks(remote, typed.journal, disks, typed.holder, typed.new_run_id(), typed.screen)

@@ -22,6 +22,7 @@ from states.model.supervisor_status import SUPERVISOR_SUFFIX
 LEASE_TTL_SECONDS = 20
 """Seconds a lease lasts without being renewed. Renewed by every step and look of a run, and every LEASE_TTL_SECONDS/4
 while waiting."""
+HOLDER = re.compile(r"([0-9a-f]+):(\d+):(\d+)(?:-backup)?")
 
 
 @frozen
@@ -60,6 +61,11 @@ def own_holder_id() -> str:
     return f"{local_machine_id()}:{os.getpid()}:{_process_start_ticks(os.getpid())}"
 
 
+def new_run_id(holder: str, now: float) -> str:
+    """Return a name for one run that no other run has. `now`: seconds since the epoch."""
+    return f"{int(now * 1000):x}-{holder.split(':')[1]}"
+
+
 def is_supervisor_holder(name: str) -> bool:
     """Whether this holder is a supervisor. A supervisor gives its lease to a command that asks."""
     return name.endswith(SUPERVISOR_SUFFIX)
@@ -67,7 +73,7 @@ def is_supervisor_holder(name: str) -> bool:
 
 def is_holder_dead(name: str) -> bool:
     """True only if `name` was a process of this boot of this machine, and that process has ended."""
-    match = re.fullmatch(r"([0-9a-f]+):(\d+):(\d+)", name.removesuffix(SUPERVISOR_SUFFIX))
+    match = HOLDER.fullmatch(name.removesuffix(SUPERVISOR_SUFFIX))
     if match is None or match[1] != local_machine_id():
         return False
     try:
@@ -81,7 +87,7 @@ def is_holder_dead(name: str) -> bool:
 
 def is_other_live_local_holder(name: str) -> bool:
     """True only if `name` is another process of this boot of this machine, and still runs."""
-    match = re.fullmatch(r"([0-9a-f]+):(\d+):(\d+)", name.removesuffix(SUPERVISOR_SUFFIX))
+    match = HOLDER.fullmatch(name.removesuffix(SUPERVISOR_SUFFIX))
     return (
         match is not None
         and match[0] != own_holder_id()

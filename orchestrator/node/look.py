@@ -27,7 +27,7 @@ from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import read_stack_layer_facts
 from orchestrator.layers.service.parse import programs_for_missing_units
 from orchestrator.layers.setup.parse import missing_programs
-from orchestrator.node.job_record import parse_job
+from orchestrator.node.job_record import parse_jobs
 from orchestrator.node.other_managers import ConfiguredResource, find_other_cluster_managers
 from orchestrator.node.records import parse_node_records
 from orchestrator.node.supervisor_lock import parse_supervisor_lock
@@ -99,7 +99,7 @@ def node_facts_from_sections(
             sections.get("lease") or "", head["boot_id"], parse_seconds(head.get("uptime", ""))
         ),
         lease_epoch=int(parse_seconds((sections.get("lease") or "").strip().partition(" ")[0])),
-        job=parse_job(sections, head["boot_id"], parse_seconds(head.get("uptime", ""))),
+        jobs=parse_jobs(sections, head["boot_id"], parse_seconds(head.get("uptime", ""))),
         sessions=count_smb_sessions(sections),
         watcher_logged_in=bool((sections.get("watcher") or "").strip()),
         watcher=parse_supervisor_lock(sections.get("watcher") or ""),

@@ -68,7 +68,7 @@ look() {
 	which_generation
 	look_node
 	look_claims
-	look_job
+	look_jobs
 	look_managers
 	look_kept
 	look_grown

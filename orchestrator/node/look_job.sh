@@ -1,13 +1,17 @@
-# The record of a long job, and whether that job runs. Reads only, and starts no process.
-job_works() { # a program of the job runs here. It goes on when its command is interrupted
-	local pid start stat
-	[ -r $JOB_WORK_FILE ] && read -r pid start <$JOB_WORK_FILE && [ -d "/proc/$pid" ] && read -r stat <"/proc/$pid/stat" || return
-	case ${stat##*)} in *" $start "*) ;; *) return 1 ;; esac # another process may have got that number
+# The records of long jobs, and whether those run. Reads only, and starts no process.
+job_works() { # NAME: a program of the job runs here. It goes on when its command is interrupted
+	local pid="$JOB_MARKS_DIR/$1.work" start stat
+	[ -r "$pid" ] && read -r pid start <"$pid" && [ -d "/proc/$pid" ] && read -r stat <"/proc/$pid/stat" || return
+	case ${stat##*)} in " Z "*) return 1 ;; *" $start "*) ;; *) return 1 ;; esac # another process may have got that number
 }
 
-look_job() {
-	[ -r $JOB_FILE ] || return 0
-	say job; first $JOB_FILE
-	[ ! -r $JOB_ALIVE_FILE ] || { say job-alive; first $JOB_ALIVE_FILE; }
-	! job_works || say job-works
+look_jobs() {
+	local job
+	for job in "$JOBS_DIR"/*.job; do
+		[ -r "$job" ] || continue
+		job=${job##*/}
+		say job "$job"; first "$JOBS_DIR/$job"
+		[ ! -r "$JOB_MARKS_DIR/$job" ] || { say job-alive "$job"; first "$JOB_MARKS_DIR/$job"; }
+		! job_works "$job" || say job-works "$job"
+	done
 }

@@ -6,12 +6,11 @@ import re
 import shlex
 from collections.abc import Collection, Iterable, Iterator
 
-import anyio
 from attrs import Factory, define, evolve
 
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import script_output
+from orchestrator.node_call import ask_each, script_output
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.health.next_kernel import NextKernel
@@ -22,18 +21,12 @@ SCRIPT = read_scripts("node/look_next_kernel.sh")
 async def fetch_next_kernels(remote: NodeScriptRunner, nodes: Iterable[str]) -> tuple[NextKernel, ...]:
     """Ask those of these nodes that need DRBD, all at once. One that cannot tell is left out."""
     asked = [node for node in nodes if remote.expected_resources(node)]
-    found: dict[str, NextKernel | None] = {}
-
-    async def ask(node: str) -> None:
-        script = f"{look.SCRIPT}\n{SCRIPT}\nlook_next_kernel ''"
-        text = await script_output(remote.transport, node, script, limit=60.0)
-        found[node] = parse_next_kernel(node, text)
-
-    async with anyio.create_task_group() as group:
-        for node in asked:
-            group.start_soon(ask, node)
+    script = f"{look.SCRIPT}\n{SCRIPT}\nlook_next_kernel ''"
+    said = await ask_each(asked, lambda node: script_output(remote.transport, node, script, limit=60.0))
     wanted = remote.config.cluster.wants_drbd_9
-    return tuple(evolve(kernel, wants_drbd_9=wanted) for node in asked if (kernel := found[node]) is not None)
+    return tuple(
+        evolve(kernel, wants_drbd_9=wanted) for node in asked if (kernel := parse_next_kernel(node, said[node]))
+    )
 
 
 def parse_next_kernel(node: str, text: str) -> NextKernel | None:

@@ -8,6 +8,7 @@ from attrs import Factory, field, frozen
 
 from orchestrator.config import Config
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.run.journal import Journal
 from states.abilities.verify.record import KnownVerifies
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind
@@ -27,6 +28,7 @@ class Question:
     read_verifies: Callable[[], KnownVerifies] = Factory(
         lambda self: lambda: KnownVerifies.from_facts(self.facts), takes_self=True
     )
+    journal: Journal | None = None  # that of the supervisor, for the jobs that a probe starts
 
     @property
     def config(self) -> Config:

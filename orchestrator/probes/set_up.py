@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-import anyio
 from attrs import evolve
 
 from orchestrator.abilities.comparison.offers import offer_findings
@@ -20,6 +19,7 @@ from orchestrator.names import NamePublishError, our_addresses, sorted_addresses
 from orchestrator.names.create import create_back_end
 from orchestrator.node.redacting_transport import SecretRedactor
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import ask_each
 from orchestrator.probes.as_found import as_found_findings
 from orchestrator.probes.upkeep import upkeep_findings
 from states.health.boot_facts import BootFacts
@@ -192,16 +192,8 @@ async def stray_dns_address_findings(config: Config) -> tuple[Problem, ...]:
 
 async def _read_boot_facts(remote: NodeScriptRunner, facts: ClusterFacts) -> tuple[BootFacts, ...]:
     """What a boot starts, of every node that answered; all at once."""
-    seen: dict[str, BootFacts] = {}
-
-    async def read_node_boot_facts(name: str) -> None:
-        seen[name] = await remote.fetch_boot_facts(name)
-
-    async with anyio.create_task_group() as group:
-        for node in facts.nodes:
-            if node.reachable:
-                group.start_soon(read_node_boot_facts, node.name)
-    return tuple(seen[node.name] for node in facts.nodes if node.name in seen)
+    seen = await ask_each((node.name for node in facts.nodes if node.reachable), remote.fetch_boot_facts)
+    return tuple(seen.values())
 
 
 def config_warning_findings(config: Config) -> Iterator[Problem]:

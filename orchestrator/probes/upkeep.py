@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from orchestrator.abilities.recovery.backup import find_abandoned_snapshots
+from orchestrator.abilities.snapshots.view import find_abandoned_snapshots
 from orchestrator.config import Config
 from orchestrator.node.fence_handler_limits import fetch_fence_handler_limits
 from orchestrator.node.script_runner import NodeScriptRunner

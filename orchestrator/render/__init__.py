@@ -51,19 +51,20 @@ from states.machines.resource_pair import crash_overcount_note
 from states.model.drill_record import DrillResult
 from states.model.facts import ClusterFacts, NodeFacts, PendingFenceFact
 from states.model.goal import Goal, RunLedger, WantedResource
+from states.model.job import ROLLING_KINDS
 from states.model.layer_names import describe_layer, plain_label
 from states.model.per_volume_facts import facts_per_volume
 from states.model.problem import Problem, ProblemKind, Severity, worst_first
 from states.model.profiles import LayerStack, PlacedLayer
 from states.model.quorum import tie_breaker_is_primary
-from states.model.remedy import Advice
+from states.model.remedy import UP, Advice
 from states.model.size_format import format_size
 from states.model.state_enums import Direction, Layer, Role
 from states.model.supervisor_status import SupervisorStatus
 from states.planning.next_step_advice import next_step
 from states.planning.plan import Plan
 from states.rules.config_safety_rules import find_unusable_definition
-from states.rules.jobs import seen_job
+from states.rules.jobs import seen_job, seen_jobs
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.supervisor_limits import TAKEN_DOWN, refuse_node_in_maintenance
 from states.watch.state_colours import (
@@ -157,8 +158,7 @@ def print_cluster_state(
     answer = health.serving
     brief = brief and stack is not None and answer.answer is ServingState.YES
     print_wrapped(out, answer.summary, "bold" if answer.answer is ServingState.YES else "bold red")
-    if (job := seen_job(facts)) is not None:
-        print_wrapped(out, describe_job(job), "bold yellow")
+    _print_jobs(facts, out)
     rooms = list(file_system_rooms(goal, facts))
     _print_room((one for one in rooms if one.room.is_low), out)
     if brief and (places := places_of_clients(config)):
@@ -203,6 +203,13 @@ def _print_supervisor(config: Config, watching: SupervisorStatus, out: Console) 
         print_wrapped(out, watching.sentence, "yellow" if watching.same_file is False else "")
     if watching.same_file and not config.supervise.tells_somebody:
         print_wrapped(out, NOBODY_IS_TOLD, "yellow")
+
+
+def _print_jobs(facts: ClusterFacts, out: Console) -> None:
+    for seen in seen_jobs(facts):
+        print_wrapped(out, describe_job(seen), "bold yellow")
+        if not seen.runs and seen.advice.command != UP and seen.job.kind not in ROLLING_KINDS:  # else the next step
+            print_wrapped(out, f"    {seen.advice}\n    to give it up: orchestrate up")
 
 
 def _print_room(rooms: Iterable[FileSystemRoom], out: Console) -> None:
@@ -423,7 +430,7 @@ def _print_node_problems(facts: ClusterFacts, node: NodeFacts, skipped: set[str]
         )
         return
     kept = refuse_node_in_maintenance(ClusterFacts((node,)), (node.name,))
-    job = seen_job(facts)
+    job = seen_job(facts, *ROLLING_KINDS)
     is_stopped_by_job = job is not None and job.job.node == node.name and node.maintenance == TAKEN_DOWN
     if kept is not None and not is_stopped_by_job:
         print_wrapped(out, f"{kept[0]}, so the supervisor repairs nothing there\n    {kept[1]}", "yellow")

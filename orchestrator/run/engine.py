@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from enum import Enum
+from functools import reduce
 from typing import Any
 
 import anyio
@@ -70,7 +71,7 @@ from states.planning.decide import decide
 from states.planning.during_resync import is_only_resync_left, is_wait_for_resync
 from states.planning.follow_up_steps import PreparedPromotion, batch_follow_up_steps, prepare_promotion
 from states.planning.node_record_steps import pending_record_steps
-from states.rules.jobs import without_job
+from states.rules.jobs import change_of_goal, without_job
 from states.watch.resync_progress import ResyncProgress
 
 UNSYNCED_RECORD_KINDS = frozenset({"looked", "awaits", "came", "moved", "known"})
@@ -132,14 +133,16 @@ class Engine:
     _move_tracker: MoveTracker = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self._lease = LeaseHolder(self.remote, self.holder, self.watch, self.is_dead, self.unseen, self.ahead)
+        self._lease = LeaseHolder(
+            self.remote, self.holder, self.watch, self.is_dead, self.unseen, self.ahead, change_of_goal(self.goal)
+        )
         self._move_tracker = MoveTracker(self.goal, self._write_journal, self.watch.on_state_change)
         self._executor = StepExecutor(self.remote, self.journal, self.goal, self.holder, self.run_id)
 
     @property
     def facts(self) -> ClusterFacts:
         """The newest facts of the cluster."""
-        return without_job(self._store.facts) if self._lease.has_ended_job else self._store.facts
+        return reduce(without_job, self._lease.ended_jobs, self._store.facts)
 
     @property
     def resyncs(self) -> dict[str, ResyncProgress]:

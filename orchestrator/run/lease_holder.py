@@ -14,7 +14,7 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import define, field
 
-from orchestrator.errors import LeaseHeldError, OrchestrateError, RefusedError, StepFailedError
+from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
 from orchestrator.node.job_record import describe_job
 from orchestrator.node.lease import (
     LEASE_TTL_SECONDS,
@@ -25,16 +25,16 @@ from orchestrator.node.lease import (
     parse_lease_requester,
 )
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
-from orchestrator.run.job_record_writer import write_job_record
+from orchestrator.run.job_records import require_no_job, write_job_record
 from orchestrator.run.progress_listener import ProgressListener
+from orchestrator.tasks import background_tasks
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, Refused
-from states.model.job import JobStage
 from states.model.state_enums import Direction
-from states.rules.jobs import is_in_the_way, seen_job
+from states.rules.jobs import AskedWork, PairChange, is_given_up_by, last_job_number, seen_jobs
 from states.rules.node_reachability import SUDO
 from states.rules.supervisor_limits import TAKEN_DOWN
 
@@ -63,10 +63,11 @@ class LeaseHolder:
     is_dead: Callable[[str], bool] = is_holder_dead
     unseen: tuple[NodeFacts, ...] = ()
     ahead: LookMadeAhead | None = None
+    asked: AskedWork = PairChange.START  # what the run is about to do
     epochs: dict[str, int] = field(factory=dict)
     wanted: str = ""
     has_skipped_look: bool = False
-    has_ended_job: bool = False
+    ended_jobs: set[str] = field(factory=set)  # the names of their records
     _renewed: dict[str, float] = field(factory=dict)  # by node: when anything last did it
     _renewing: set[str] = field(factory=set)
     _marked: set[str] = field(factory=set)
@@ -97,17 +98,22 @@ class LeaseHolder:
         for answer in answers.values():
             self.check_still_held(answer, began)
         if not is_supervisor_holder(self.holder):
-            require_no_job(ClusterFacts(tuple(answer.facts for answer in answers.values())), self.holder, self.is_dead)
+            require_no_job(
+                ClusterFacts(tuple(answer.facts for answer in answers.values())), self.holder, self.asked, self.is_dead
+            )
         return answers
 
-    async def _end_interrupted_job(self, facts: ClusterFacts) -> None:
-        """The job's process may only be asleep. It must not go on with a node that this run starts or stops."""
-        seen = seen_job(facts)
-        if seen is not None and seen.job.holder != self.holder and not self.has_ended_job:
-            await write_job_record(self.remote.transport, facts, evolve(seen.job, stage=JobStage.ENDED))
-            self.has_ended_job = True
-            interrupted = evolve(seen, has_holder=False)
-            self.watch.show_message(f"{describe_job(interrupted)} This command ends that job; {interrupted.advice}")
+    async def _give_up_jobs(self, goal: Goal, facts: ClusterFacts) -> None:
+        for seen in seen_jobs(facts):
+            job, name = seen.job, seen.job.record_name
+            if job.holder == self.holder or name in self.ended_jobs:
+                continue
+            if is_given_up_by(goal, seen, has_died=self.is_dead(job.holder)):
+                nodes, number = (node.name for node in facts.nodes if node.reachable), last_job_number(facts, name) + 1
+                await write_job_record(self.remote.transport, nodes, job, number, has_ended=True)
+                self.ended_jobs.add(name)
+                interrupted = evolve(seen, has_holder=False)
+                self.watch.show_message(f"{describe_job(interrupted)} This command ends that job; {interrupted.advice}")
 
     async def _try_acquire_on_node(self, name: str, answers: dict[str, NodeReply], complete: anyio.Event) -> None:
         """Ask one node. Then renew its lease until all have answered, because one that hangs takes longer than a lease
@@ -222,7 +228,7 @@ class LeaseHolder:
         step, so a refused command changes nothing. Returns False if a node did not answer. Raises StepFailedError."""
         if goal.unasked or goal.empties is not None:
             return True
-        await self._end_interrupted_job(facts)
+        await self._give_up_jobs(goal, facts)
         wants = TAKEN_DOWN if goal.direction is Direction.DOWN else ""
         about = goal.only or frozenset(self.remote.config.node_names)
         # an error raised in a task would end the run as a group of errors, which reads as a bug
@@ -284,15 +290,6 @@ class LeaseHolder:
                 group.start_soon(self.remote.release_lease, name, self.holder)
 
 
-def require_no_job(facts: ClusterFacts, holder: str, is_dead: Callable[[str], bool] = is_holder_dead) -> None:
-    """Raises LeaseHeldError if a long job is in the way of the command of `holder`."""
-    seen = seen_job(facts)
-    if seen is not None and is_in_the_way(seen, facts, holder, has_died=is_dead(seen.job.holder)):
-        error = LeaseHeldError(f"{describe_job(seen)}\n  next: wait for it to end, then type the same again")
-        error.advice = seen.advice
-        raise error
-
-
 def describe_lease_holder(held: LeaseHeldByOther) -> str:
     """A sentence on the run that holds a lease, without its full stop."""
     other = describe_other_run(held.who)
@@ -301,23 +298,16 @@ def describe_lease_holder(held: LeaseHeldByOther) -> str:
 
 @asynccontextmanager
 async def hold_lease(
-    remote: NodeScriptRunner, holder: str, watch: ProgressListener
+    remote: NodeScriptRunner, holder: str, watch: ProgressListener, asked: AskedWork = PairChange.STOP
 ) -> AsyncIterator[tuple[LeaseHolder, ClusterFacts]]:
     """Hold the lease of every node for a single step. Yields it with what was seen when it was taken, and always gives
     it back. Raises LeaseHeldError."""
-    tenure = LeaseHolder(remote, holder, watch)
-    failed: OrchestrateError | None = None
+    tenure = LeaseHolder(remote, holder, watch, asked=asked)
     try:
         answers = await tenure.acquire_all()
-        async with anyio.create_task_group() as group:
+        async with background_tasks() as group:
             group.start_soon(tenure.renew_forever, group)  # a power cycle takes minutes
-            try:
-                yield tenure, ClusterFacts(tuple(answers[name].facts for name in remote.config.node_names))
-            except OrchestrateError as error:  # the group would wrap it
-                failed = error
-            group.cancel_scope.cancel()
-        if failed is not None:
-            raise failed
+            yield tenure, ClusterFacts(tuple(answers[name].facts for name in remote.config.node_names))
     finally:
         with anyio.CancelScope(shield=True), anyio.move_on_after(RELEASE_TIMEOUT_SECONDS):
             await tenure.release_all()

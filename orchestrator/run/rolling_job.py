@@ -8,24 +8,25 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
-import anyio
-from attrs import Factory, define, evolve, field, frozen
+from attrs import Factory, define, evolve, frozen
 
-from orchestrator.errors import LeaseHeldError, OrchestrateError, StepFailedError
+from orchestrator.errors import LeaseHeldError, OrchestrateError, failure
+from orchestrator.node.lease import own_boot_id
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import ask_each
-from orchestrator.run.job_record_writer import ALIVE_SECONDS, JOB_SCRIPT, mark_job_alive, write_job_record
-from orchestrator.run.journal import Journal
-from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS, hold_lease
+from orchestrator.run.job import JobSite, RunningJob, running_job
+from orchestrator.run.job_records import JOB_SCRIPT
+from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.reboot import reboot_and_wait
 from orchestrator.run.run_outcome import RunOutcome
-from orchestrator.run.step_executor import StepExecutor
 from orchestrator.run.stop_node import NodeStopper
 from states.machines.rolling import (
     REBOOT_NODE,
-    STAGE_OF_KIND,
     START_NODE,
     STOP_NODE,
+    STOPPING_STAGES,
+    TABLE,
+    WORKING_STAGES,
     Rolling,
     Turn,
     next_rolling_row,
@@ -33,10 +34,10 @@ from states.machines.rolling import (
 )
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, GoalReached, Step
-from states.model.job import JOB_NAMES, Job, JobKind, JobStage
+from states.model.job import Job, JobKind
 from states.model.state_table import Row
 from states.planning.version_hand_over import without_conflicting_layers
-from states.rules.jobs import advice_to_finish, seen_job, why_node_is_not_stopped, without_job
+from states.rules.jobs import REBOOT_FLAG, advice_to_finish, why_node_is_not_stopped, without_job
 
 MOST_STOPS = 2
 """Of one node in its turn. A further stop would only fight with whatever starts that node."""
@@ -80,17 +81,6 @@ class JobRequest:
 
 
 @frozen
-class Requester:
-    """Who carries a job out, as `Job` names it. `boot_id`: of this machine."""
-
-    holder: str
-    run_id: str
-    by: str
-    since: int
-    boot_id: str
-
-
-@frozen
 class JobResult:
     """`outcome`: of the last start, with the steps of all runs."""
 
@@ -98,87 +88,50 @@ class JobResult:
     rebooted: tuple[str, ...]
 
 
+async def run_rolling_job(site: JobSite, request: JobRequest, stopper: NodeStopper) -> JobResult:
+    """Give each node its turn. Raises LeaseHeldError if another job is in the way, and what the steps raise."""
+    resumed, turns = request.resumed, [work.node for work in request.works]
+    done = [node for node in resumed.nodes_done if node not in turns] if resumed is not None else []
+    job = site.new_job(request.kind, turns[0], nodes=(*done, *turns), arguments=(REBOOT_FLAG,) * request.reboots)
+    if resumed is not None:
+        job = evolve(job, stage=resumed.stage, doing=resumed.doing, boot_id=resumed.boot_id)
+    facts = await _look_between_runs(site, job)
+    async with running_job(site, job, facts) as running:
+        rolling = RollingJob(request, running, stopper, RunOutcome(GoalReached(), facts, 0))
+        await rolling.take_turns()
+    outcome = rolling.outcome._replace(facts=without_job(rolling.outcome.facts, job.record_name))
+    return JobResult(outcome, tuple(rolling.rebooted))
+
+
+async def _look_between_runs(site: JobSite, job: Job) -> ClusterFacts:
+    """Wait for a repair to end, and refuse beside another command. One that begins right afterwards is no danger,
+    because each stop takes the lease again."""
+    async with hold_lease(site.remote, site.holder, site.watch, job) as (_, facts):
+        return facts
+
+
 @define
 class RollingJob:
-    """One job, from its first record to its last. `look`: looks at all nodes."""
+    """The turns of one job. `outcome`: of its last run, with the steps of all."""
 
     request: JobRequest
-    requester: Requester
-    remote: NodeScriptRunner
-    journal: Journal
+    running: RunningJob
     stopper: NodeStopper
-    look: Callable[[], Awaitable[ClusterFacts]]
-    _rebooted: list[str] = field(factory=list, init=False)
-    _job: Job = field(init=False)
-    _facts: ClusterFacts = field(init=False)
-    _outcome: RunOutcome = field(init=False)
-    _executor: StepExecutor = field(init=False)
-    _percent: int | None = field(default=None, init=False)
+    outcome: RunOutcome
+    rebooted: list[str] = Factory(list)
 
-    async def run(self) -> JobResult:
-        """Give each node its turn. Raises LeaseHeldError if another job runs, and what the steps raise."""
-        await self._begin()
-        failure: OrchestrateError | None = None
-        try:
-            async with anyio.create_task_group() as group:
-                for node in self.remote.config.node_names:
-                    group.start_soon(self._give_signs_of_life, node)
-                try:
-                    await self._take_turns()
-                except OrchestrateError as error:  # the group would wrap it
-                    failure = error
-                group.cancel_scope.cancel()
-        finally:
-            await self._leave()
-        ended = {"said": str(failure), "code": failure.code} if failure else {"said": "reached", "code": 0}
-        self.journal.write({"run": self.requester.run_id, "kind": "end", **ended})
-        if failure is not None:
-            raise failure
-        return JobResult(self._outcome._replace(facts=without_job(self._outcome.facts)), tuple(self._rebooted))
+    @property
+    def remote(self) -> NodeScriptRunner:
+        """The connections to the nodes."""
+        return self.running.site.remote
 
-    async def _begin(self) -> None:
-        """The lease keeps two jobs from beginning at once."""
-        request, who = self.request, self.requester
-        done = request.resumed.nodes_done if request.resumed is not None else ()
-        turns = [work.node for work in request.works]
-        nodes = (*(node for node in done if node not in turns), *turns)
-        self._executor = StepExecutor(self.remote, self.journal, request.goal, who.holder, who.run_id)
-        job = Job(request.kind, who.holder, who.by, who.since, nodes, turns[0], JobStage.STOPPING, "", request.reboots)
-        if request.resumed is not None:
-            job = evolve(job, stage=request.resumed.stage, boot_id=request.resumed.boot_id)
-        async with hold_lease(self.remote, who.holder, self.stopper.watch) as (_, facts):
-            self.journal.write({"run": who.run_id, "kind": "run", "goal": request.kind.value, "holder": who.holder})
-            await self._record(facts, job)
-        self._outcome = RunOutcome(GoalReached(), facts, 0)
-
-    async def _record(self, facts: ClusterFacts, job: Job) -> None:
-        await write_job_record(self.remote.transport, facts, job)
-        self._job, self._percent = job, None
-
-    async def _give_signs_of_life(self, node: str) -> None:
-        while True:
-            await anyio.sleep(ALIVE_SECONDS / 4)
-            await mark_job_alive(self.remote.transport, node, self._job.holder, ALIVE_SECONDS, self._percent)
-
-    async def _leave(self) -> None:
-        """Let an unfinished job count as interrupted at once, and say what that means for its node."""
-        job = self._job
-        if job.stage is JobStage.ENDED:
-            return
-        if job.stage in (JobStage.INSTALLING, JobStage.CONVERTING):
-            self.stopper.watch.show_message(
-                f"{job.node} stays stopped, and no other node is touched. Its work may still go on, so do not "
-                f"switch {job.node} off. To start it as it is: orchestrate up"
-            )
-        with anyio.CancelScope(shield=True), anyio.move_on_after(RELEASE_TIMEOUT_SECONDS):
-            end_signs = partial(mark_job_alive, self.remote.transport, holder=job.holder, seconds=0, percent=None)
-            await ask_each(self.remote.config.node_names, end_signs)
-
-    async def _take_turns(self) -> None:
-        resumed, facts = self.request.resumed, self._outcome.facts
+    async def take_turns(self) -> None:
+        """Raises what the steps raise, and says what that means for the node."""
+        resumed, facts = self.request.resumed, self.outcome.facts
+        self.running.leaves_work = True
         if resumed is not None and why_node_is_not_stopped(facts.node(resumed.node)):
             # it may have to be stopped, and then the other node has to serve alone
-            self._outcome = await self.stopper.reach(without_conflicting_layers(self.request.goal, facts))
+            self.outcome = await self.stopper.reach(without_conflicting_layers(self.request.goal, facts))
         for work in self.request.works:
             try:
                 await self._take_turn(work)
@@ -187,50 +140,43 @@ class RollingJob:
             except OrchestrateError:
                 await self._end_if_node_runs(work)
                 raise
-        await self._record(self._facts, evolve(self._job, stage=JobStage.ENDED))
+            finally:
+                if self.running.leaves_work and self.running.job.stage in WORKING_STAGES:
+                    self.stopper.watch.show_message(
+                        f"{work.node} stays stopped, and no other node is touched. Its work may still go on, so do "
+                        f"not switch {work.node} off. To start it as it is: orchestrate up"
+                    )
 
     async def _end_if_node_runs(self, work: NodeWork) -> None:
         """A job that has failed needs its record only while it has left a node stopped."""
+        job = self.running.job
         with suppress(OrchestrateError):  # the first failure is what matters, and `status` shows the rest
-            if work.starts_after_failure and self._job.stage is JobStage.CONVERTING:
-                unfinished = f"{JOB_NAMES[self._job.kind]} on {work.node} has not ended"
-                self.stopper.watch.show_message(f"warning: {unfinished}; {advice_to_finish(self._job)}")
-                await self._record(await self._look_as_holder(), evolve(self._job, stage=JobStage.STARTING))
-                await self.stopper.reach(self.request.goal)
-            facts = await self._look_as_holder()
-            node = facts.node(work.node)
-            if node.reachable and why_node_is_not_stopped(node) and not node.maintenance:
-                await self._record(facts, evolve(self._job, stage=JobStage.ENDED))
+            if work.starts_after_failure and job.stage in WORKING_STAGES:
+                unfinished = f"{job.kind.words} on {work.node} has not ended"
+                self.stopper.watch.show_message(f"warning: {unfinished}; {advice_to_finish(job)}")
+                await self._look()
+                start = next(row for row in TABLE if row.step is START_NODE)
+                await self.running.take(start, work.node, partial(self.stopper.reach, self.request.goal))
+            node = (await self._look()).node(work.node)
+            runs = node.reachable and why_node_is_not_stopped(node) and not node.maintenance
+            self.running.leaves_work = not runs
 
-    async def _look_as_holder(self) -> ClusterFacts:
-        """Raises LeaseHeldError if the job counted as interrupted, and another command has ended or resumed it."""
-        facts = self._facts = await self.look()
-        seen = seen_job(facts)
-        if any(node.reachable for node in facts.nodes) and (seen is None or seen.job.holder != self._job.holder):
-            self._job = evolve(self._job, stage=JobStage.ENDED)
-            raise LeaseHeldError(
-                f"Another command has ended {JOB_NAMES[self._job.kind]}, because the nodes had not heard from this one "
-                f"for {ALIVE_SECONDS} s.\n  next: orchestrate status"
-            )
-        return facts
+    async def _look(self) -> ClusterFacts:
+        self.running.facts = await look_at_all_nodes(self.remote)
+        return self.running.facts
 
     async def _take_turn(self, work: NodeWork) -> None:
-        facts = await self._look_as_holder()
+        facts = await self._look()
         turn, taken = self._first_state(work, facts), Counter[Row]()
-        boot_id = self._first_boot_id(work, facts)
+        self.running.job = evolve(self.running.job, boot_id=self._first_boot_id(work, facts))
         while (row := next_rolling_row(turn, facts.node(work.node))) is not None:
-            step = Step.from_row(row, work.node, self.request.goal.resources[0].name)
             taken[row] += 1
             if taken[row] > MOST_STOPS:
-                raise StepFailedError(
-                    f"Something starts {work.node} again whenever it is stopped.\n"
-                    f"  seen: {why_node_is_not_stopped(facts.node(work.node))}\n  next: orchestrate status"
-                )
-            await self._record(
-                facts, evolve(self._job, node=work.node, stage=STAGE_OF_KIND[step.kind], boot_id=boot_id)
-            )
-            turn = await self._executor.carry_out(step, facts, partial(self._send, step, work, turn, facts))
-            facts = await self._look_as_holder()
+                seen = why_node_is_not_stopped(facts.node(work.node))
+                raise failure(f"Something starts {work.node} again whenever it is stopped", seen, "orchestrate status")
+            step = Step.from_row(row, work.node, self.running.resource)
+            turn = await self.running.take(row, work.node, partial(self._send, step, work, turn, facts))
+            facts = await self._look()
         if (state := rolling_state(turn, facts.node(work.node))) is not Rolling.DONE:
             raise ValueError(f"no row leads from {state.value} to the end of a turn")
 
@@ -243,7 +189,7 @@ class RollingJob:
     def _first_state(self, work: NodeWork, facts: ClusterFacts) -> Turn:
         """A resumed turn repeats neither a reboot nor a finished stop."""
         resumed, boot_id = self.request.resumed, facts.node(work.node).boot_id
-        has_begun = resumed is not None and resumed.node == work.node and resumed.stage is not JobStage.STOPPING
+        has_begun = resumed is not None and resumed.node == work.node and resumed.stage not in STOPPING_STAGES
         is_asked = self.request.reboots and self._first_boot_id(work, facts) == boot_id
         return Turn(tuple(work.steps), work.reboots or is_asked, needs_stop=work.needs_stop and not has_begun)
 
@@ -251,23 +197,25 @@ class RollingJob:
         """Carry out one step, and return what is left of the turn."""
         node, watch = work.node, self.stopper.watch
         if step.kind is STOP_NODE:
-            watch.show_message(f"Stopping {node} for {JOB_NAMES[self._job.kind]}.")
-            self._outcome = (await self.stopper.stop(node, facts)).after(self._outcome)
+            watch.show_message(f"Stopping {node} for {self.request.kind.words}.")
+            self.outcome = (await self.stopper.stop(node, facts)).after(self.outcome)
             return turn.after(step.kind)
         if step.kind is START_NODE:
             if work.needs_stop:
                 watch.show_message(f"Starting {node} again.")
-            self._outcome = (await self.stopper.reach(self._goal_after_turn(work, facts))).after(self._outcome)
+            self.outcome = (await self.stopper.reach(self._goal_after_turn(work, facts))).after(self.outcome)
             return turn.after(step.kind)
-        self._outcome = self._outcome._replace(sent=self._outcome.sent + 1)
+        self.outcome = self.outcome._replace(sent=self.outcome.sent + 1)
         if step.kind is REBOOT_NODE:
             watch.show_message(f"Rebooting {node}.")
-            if facts.node(node).boot_id == self.requester.boot_id:
+            if facts.node(node).boot_id == own_boot_id():
                 watch.show_message(f"This command runs on {node}, so it ends now. To finish it: type the same again")
             await reboot_and_wait(self.remote, node, self._guard(step))
-            self._rebooted.append(node)
+            self.rebooted.append(node)
             return turn.after(step.kind)
-        needs_reboot = await work.steps[turn.needs](WorkOnNode(self.remote, self._guard(step), self._show_percent))
+        needs_reboot = await work.steps[turn.needs](
+            WorkOnNode(self.remote, self._guard(step), self.running.show_percent)
+        )
         return turn.after(step.kind, needs_reboot=needs_reboot)
 
     def _goal_after_turn(self, work: NodeWork, facts: ClusterFacts) -> Goal:
@@ -280,7 +228,4 @@ class RollingJob:
         config = self.remote.config
         is_checked = step.kind.rules and step.node in config.storage_nodes
         minors = [str(config.minor_of(name, step.node)) for name in config.resource] if is_checked else []
-        return f"{JOB_SCRIPT}\n{shlex.join(('begin_job_work', self._job.holder, *minors))}"
-
-    def _show_percent(self, percent: float) -> None:
-        self._percent = round(percent)
+        return f"{JOB_SCRIPT}\n{shlex.join(('begin_job_work', self.running.job.holder, *minors))}"

@@ -47,7 +47,7 @@ class StepExecutor:
         self._journal = journal
         self._goal = goal
         self._holder = holder
-        self._run_id = run_id
+        self.run_id = run_id
         self._count = 0
         self._looks = SharedLooks(remote, holder)
 
@@ -55,7 +55,7 @@ class StepExecutor:
         self._count += 1
         # a claim names the consent it was made under
         consent = f"-{step.arguments(Consent).identifiers_token}" if step.kind.takes is Consent else ""
-        return f"{self._run_id}-{self._count:03d}-{step.kind.value}-{step.claim_subject}{consent}"
+        return f"{self.run_id}-{self._count:03d}-{step.kind.value}-{step.claim_subject}{consent}"
 
     async def send_steps(
         self,
@@ -134,7 +134,7 @@ class StepExecutor:
         self._refuse_if_rule_violated(step, facts, ledger)
         op = self._next_operation_id(step)
         self._journal.write(self._intent_record(step, op))
-        return {"kind": "outcome", "run": self._run_id, "op": op, "key": step.key, "node": step.node}
+        return {"kind": "outcome", "run": self.run_id, "op": op, "key": step.key, "node": step.node}
 
     def _refuse_if_rule_violated(self, step: Step, facts: ClusterFacts, ledger: RunLedger) -> None:
         """Ask the step's rules once more, as the gate did, on what is known now. Raises RefusedError."""
@@ -146,7 +146,7 @@ class StepExecutor:
     def _intent_record(self, step: Step, op: str) -> dict[str, Any]:
         return {
             "kind": "intent",
-            "run": self._run_id,
+            "run": self.run_id,
             "op": op,
             "key": step.key,
             "node": step.node,
@@ -162,7 +162,7 @@ class StepExecutor:
             said = "not sent" if not answer.sent else "unknown"
             return {
                 "kind": "outcome",
-                "run": self._run_id,
+                "run": self.run_id,
                 "op": op,
                 "key": step.key,
                 "said": said,
@@ -170,7 +170,7 @@ class StepExecutor:
             }
         return {
             "kind": "outcome",
-            "run": self._run_id,
+            "run": self.run_id,
             "op": op,
             "key": step.key,
             "node": step.node,

@@ -579,7 +579,9 @@ def create_routine_listeners(
     scheduler = VerifyScheduler(remote, journal, holder, clock, log.bind(cluster=remote.config.cluster.name))
 
     def make_question(facts: ClusterFacts) -> Question:
-        return Question(remote, facts, clock(), may_repair=True, read_verifies=scheduler.read_known_verifies)
+        return Question(
+            remote, facts, clock(), may_repair=True, read_verifies=scheduler.read_known_verifies, journal=journal
+        )
 
     return scheduler, *create_probe_alarms(remote.config, make_question, standing)
 

@@ -16,7 +16,6 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import LookMadeAhead
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.abilities.history.recorded_step import read_step_key
-from states.abilities.installation.planned_reboot import nodes_in_reboot
 from states.abilities.repair.limits import repair_step_keys_and_targets
 from states.abilities.repair.plan import PlannedRepair
 from states.health.take_over_alarms import cluster_fences_by_itself, lost_node_and_successor
@@ -24,6 +23,7 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RefusalKind, RunLedger, Step
 from states.model.state_enums import Role
 from states.watch.cluster_snapshot import ClusterSnapshot
+from states.watch.planned_reboot import nodes_in_reboot
 
 RELEASE_TIMEOUT_SECONDS = 0.7
 """Seconds that giving the lease back may take, so that the supervisor can end within one second."""

@@ -41,10 +41,6 @@ from orchestrator.supervisor.repair import (
 )
 from orchestrator.supervisor.service_checker import ServiceChecker
 from states.abilities.history.records import Pause
-from states.abilities.installation.planned_reboot import (
-    is_explained_by_reboot,
-    may_predate_hand_over,
-)
 from states.abilities.repair.limits import RepairAttempt, RepairHistory
 from states.abilities.repair.plan import PlannedRepair, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
@@ -60,6 +56,10 @@ from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.watch.alarm_timing import AlarmTimer, Moment, soften_for_onlooker
 from states.watch.cluster_health import alarms_of_leader, alarms_of_look
 from states.watch.cluster_snapshot import ClusterSnapshot
+from states.watch.planned_reboot import (
+    is_explained_by_reboot,
+    may_predate_hand_over,
+)
 from states.watch.supervisor_decision import decide_alarms_and_repair
 
 JOURNAL_NOT_WRITTEN = ProblemKind("journal-not-written", Severity.WARNING, only_leader_knows=True)
@@ -569,7 +569,7 @@ def alarms_from_journal(past: Iterable[Record]) -> dict[str, Problem]:
 
 def repair_history_from_journal(past: Iterable[Record], now: float, limit: int, window: float) -> RepairHistory:
     """Repairs that earlier supervisors have sent lately, so that a restart does not reset the count."""
-    past, runs = tuple(past), set[str]()
+    past, runs = tuple(record for record in past if "job" not in record), set[str]()  # a job is no repair
     nothing = {
         record["op"]
         for record in past

@@ -21,9 +21,8 @@ RECORD_PATHS = {
     "WATCHING_FILE": f"{RUN}/watching",  # HOLDER PID WHO; while a supervisor locks it, and renews .alive
     "MAINTENANCE_FILE": f"{STATE}/maintenance",  # the reason; until the maintenance is ended
     "TAKEN_DOWN_FILE": f"{STATE}/taken-down",  # from `down` until `up`
-    "JOB_FILE": f"{STATE}/job",  # NUMBER HOLDER JSON of the last long job, with "-" as the holder after its end
-    "JOB_ALIVE_FILE": f"{RUN}/job-alive",  # HOLDER BOOT_ID UNTIL PERCENT; renewed by the job's command
-    "JOB_WORK_FILE": f"{RUN}/job-work",  # PID START of the job's last shell here; counts while that runs
+    "JOBS_DIR": f"{STATE}/jobs",  # /NAME.job: NUMBER HOLDER JSON of a long job; "NUMBER -" after its end
+    "JOB_MARKS_DIR": f"{RUN}/jobs",  # /NAME.job: HOLDER BOOT_ID UNTIL PERCENT NUMBER; /NAME.job.work: PID START
     "STEP_FAILED_FILE": f"{RUN}/step-failed",  # .STEP: JSON with what was said; until that step succeeds
     # who may go on alone
     "TICKET_FILE": f"{RUN}/ticket",  # .RESOURCE; until this copy may lack a confirmed write

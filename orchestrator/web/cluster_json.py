@@ -35,9 +35,10 @@ from states.health.serving_summary import ServingState
 from states.health.take_over_readiness import TakeOver, TakeOverReadiness, describe_deciding_device
 from states.health.worst_node_pair import diagnose_worst_node_pair
 from states.machines.addresses import recorded_move
+from states.model.facts import ClusterFacts
 from states.model.layer_names import machine_label
 from states.model.problem import Problem, Severity, worst_first
-from states.rules.jobs import seen_job
+from states.rules.jobs import seen_jobs
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.outage_outlook import outage_outlook
@@ -193,13 +194,18 @@ def cluster_page_sections(
     }
 
 
+def describe_jobs(facts: ClusterFacts) -> str:
+    """Return what the page says of the jobs that run or were interrupted."""
+    return " ".join(map(describe_job, seen_jobs(facts)))
+
+
 def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness | None) -> Document:
     """Return the header of the page: whether files are served, whether the data is safe, and who is working on the
     cluster."""
     snapshot = shown.snapshot
     files, data = snapshot.health.serving, snapshot.health.data
     since = [shown.times.serving[node] for node in files.nodes if node in shown.times.serving]
-    outlook, job = None, seen_job(snapshot.facts)
+    outlook = None
     if trouble_kind(shown) is IncidentKind.OUTAGE:
         forecaster = evolve(build_forecaster(shown.config, snapshot.facts), digest=None)
         command_runs = who_is_changing_cluster(snapshot) == "command"
@@ -224,7 +230,7 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
             {"name": one.name, "words": one.summary, "low": one.room.is_low}
             for one in file_system_rooms(snapshot.goal, snapshot.facts)
         ],
-        "doing": snapshot.doing or (describe_job(job).removesuffix(".") if job else ""),
+        "doing": snapshot.doing or describe_jobs(snapshot.facts).removesuffix("."),
         "at_work": who_is_changing_cluster(snapshot),
         "take_over": readiness and {"answer": readiness.answer.value, "words": readiness.summary},
         "drill": drill_to_json(snapshot.health.tests.drill),

@@ -11,6 +11,7 @@ from states.abilities.history.incident_words import (
     KIND_WORDS,
     describe_cause,
     describe_drill,
+    describe_past_job,
     describe_verify,
     incident_events,
     summarize_history,
@@ -18,12 +19,13 @@ from states.abilities.history.incident_words import (
 )
 from states.abilities.history.incidents import History, Incident
 from states.abilities.history.periods import Service
+from states.abilities.history.records import Deed
 
 Document = dict[str, Any]
 
 
 def history_to_json(history: History, most: int | None = None) -> Document:
-    """`most`: only so many of the newest incidents get their words. `end` is null for what still goes on."""
+    """`most`: only so many of the newest incidents get their words, and jobs are left out. `end` is null for what still goes on."""
     untold = 0 if most is None else len(history.incidents) - most
     drills = [{"at": one.at, "passed": bool(one.until), "summary": describe_drill(one)} for one in history.drills]
     return {
@@ -40,6 +42,7 @@ def history_to_json(history: History, most: int | None = None) -> Document:
             for place, one in enumerate(history.incidents)
         ],
         **({"drills": drills} if drills else {}),
+        **({"jobs": list(map(_job_to_json, history.jobs))} if history.jobs and most is None else {}),
         "verifies": [
             {
                 "at": one.at,
@@ -51,6 +54,11 @@ def history_to_json(history: History, most: int | None = None) -> Document:
             for one in history.verifies
         ],
     }
+
+
+def _job_to_json(job: Deed) -> Document:
+    times = {"at": job.at, "until": job.until or None}
+    return {**times, "kind": job.about, "by": job.by, "end": job.end.value, "summary": describe_past_job(job)}
 
 
 def _incident_times(incident: Incident) -> Document:

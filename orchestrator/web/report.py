@@ -64,9 +64,9 @@ def render_report(cluster: str, history: History, skipped: Sequence[str] = ()) -
     )
     lacking = f"The records of {', '.join(skipped)} could not be read, so incidents may be missing."
     incidents = [_incident(one, number) for number, one in enumerate(told["incidents"], 1)]
-    verifies, drills = (
+    verifies, drills, jobs = (
         [(f"{local_time(one['at']):%Y-%m-%d %H:%M}", one["summary"]) for one in told.get(key, ())]
-        for key in ("verifies", "drills")
+        for key in ("verifies", "drills", "jobs")
     )
     main = _tag(
         "main",
@@ -83,6 +83,7 @@ def render_report(cluster: str, history: History, skipped: Sequence[str] = ()) -
         _tag("h2", "Verifies"),
         _table(verifies) if verifies else _tag("p", "No verify was recorded in this period."),
         *([_tag("h2", "Drills"), _table(drills)] if drills else []),
+        *([_tag("h2", "Jobs"), _table(jobs)] if jobs else []),
         _tag("p", f"Made by orchestrate {__version__}.", kind="note"),
     )
     return f"<!doctype html>\n{tostring(_tag('html', head, _tag('body', main), lang='en'), 'unicode', method='html')}\n"

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+from states.abilities.backup import table as backup
 from states.abilities.drift import steps as drift
+from states.abilities.drill import table as drill
 from states.abilities.growth import steps as room
 from states.abilities.installation import steps as installation
 from states.abilities.preparation import steps as preparation
 from states.abilities.recovery import table as split_brain_recovery
 from states.abilities.upgrade import steps as upgrade
+from states.abilities.versions import table as versions
 from states.arbiters import take_over
 from states.arbiters.quorum import table as tie_breaker
 from states.arbiters.witness import installation as enrolment
 from states.arbiters.witness import table as witness
-from states.machines import addresses, backing_disk, degraded, layer, node, node_record, resource, rolling
+from states.machines import addresses, backing_disk, degraded, layer, node, node_record, requests, resource, rolling
 from states.model.state_table import Row
 
 MACHINES: dict[str, tuple[Row, ...]] = {
@@ -28,13 +31,21 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "preparation": preparation.TABLE,
     "upgrade": upgrade.TABLE,
     "rolling": rolling.TABLE,
+    "drill": drill.TABLE,
+    "backup": backup.BACKUP,
+    "rebuild": backup.REBUILD,
+    "version": versions.VERSION,
+    "restore": versions.RESTORE,
+    "request": requests.TABLE,
     "record": node_record.TABLE,
     "installation": (*installation.TABLE, *enrolment.TABLE),
     "layer": layer.TABLE,
     "addresses": addresses.TABLE,
     "node": node.TABLE,
 }
-LISTS = frozenset({"record", "preparation"})
+JOBS = ("rolling", "drill", "backup", "rebuild", "version", "restore")
+"""The tables of long jobs. No plan has their steps."""
+LISTS = frozenset({"record", "preparation", "request"})
 """These are lists of steps: a planner names the state and takes its row, and nothing depends on where the row leads."""
 MACHINE_OF_ROW: dict[Row, str] = {row: name for name, table in MACHINES.items() for row in table}
 STEP_KINDS = {row.step.value: row.step for row in MACHINE_OF_ROW if row.step is not None}

@@ -8,28 +8,17 @@ from functools import partial
 from attrs import evolve, frozen
 
 from states.model.facts import NodeFacts
-from states.model.job import JobStage
 from states.model.state_enums import Direction, TransitionTrigger
 from states.model.state_table import OnNodes, Row, next_row_towards_goal
-from states.model.step_definition import GENERAL_RULES, NONE, StepKind
+from states.model.step_definition import StepKind, job_step
 
-# A stop and a start are whole runs, whose own steps have the rules about resources. Their limits are also their own.
-_kind = partial(StepKind, timeout_seconds=0, acts_on=NONE, installs=True, exempt_from=GENERAL_RULES[1:])
-_on_stopped_node = partial(_kind, rules=("stopped-for-work",))
-STOP_NODE = _kind("stop-node")
+_on_stopped_node = partial(job_step, rules=("stopped-for-work",))
+STOP_NODE = job_step("stop-node")
 INSTALL_UPDATES = _on_stopped_node("install-updates")
 MAKE_THIN = _on_stopped_node("make-thin")
-EXTEND_POOL = _kind("extend-pool")
+EXTEND_POOL = job_step("extend-pool")
 REBOOT_NODE = _on_stopped_node("reboot-node")
-START_NODE = _kind("start-node")
-STAGE_OF_KIND = {
-    STOP_NODE: JobStage.STOPPING,
-    INSTALL_UPDATES: JobStage.INSTALLING,
-    MAKE_THIN: JobStage.CONVERTING,
-    EXTEND_POOL: JobStage.CONVERTING,
-    REBOOT_NODE: JobStage.REBOOTING,
-    START_NODE: JobStage.STARTING,
-}
+START_NODE = job_step("start-node")
 
 
 class Rolling(Enum):
@@ -49,17 +38,19 @@ R, US, ONE = Rolling, TransitionTrigger.US, OnNodes.ONE
 # fmt: off
 TABLE = (
     #   event              from            to              by  step             on
-    Row("stop_node",       R.RUNNING,      R.OLD_PACKAGES, US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.OLD_PACKAGES, because="a package restarts its daemons"),
-    Row("stop_to_convert", R.RUNNING,      R.THICK_VOLUME, US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.THICK_VOLUME, because="LVM converts only a volume that is not in use"),
-    Row("stop_to_reboot",  R.RUNNING,      R.NEEDS_REBOOT, US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.NEEDS_REBOOT, because="it is to reboot"),
-    Row("stop_to_restart", R.RUNNING,      R.NEEDS_START,  US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.NEEDS_START, because="it is to start anew"),
-    Row("install_updates", R.OLD_PACKAGES, R.NEEDS_REBOOT, US, INSTALL_UPDATES, ONE, because="apt offers updates"),
-    Row("make_thin",       R.THICK_VOLUME, R.SMALL_POOL,   US, MAKE_THIN,       ONE, because="versions need a thin volume"),
-    Row("extend_pool",     R.SMALL_POOL,   R.NEEDS_START,  US, EXTEND_POOL,     ONE, because="versions need room in the pool"),
-    Row("reboot_node",     R.NEEDS_REBOOT, R.NEEDS_START,  US, REBOOT_NODE,     ONE, because="an update needs that, or the owner has asked for it"),
-    Row("start_node",      R.NEEDS_START,  R.DONE,         US, START_NODE,      ONE, because="nothing is left to do on it"),
+    Row("stop_node",       R.RUNNING,      R.OLD_PACKAGES, US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.OLD_PACKAGES, because="a package restarts its daemons", doing="being stopped"),
+    Row("stop_to_convert", R.RUNNING,      R.THICK_VOLUME, US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.THICK_VOLUME, because="LVM converts only a volume that is not in use", doing="being stopped"),
+    Row("stop_to_reboot",  R.RUNNING,      R.NEEDS_REBOOT, US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.NEEDS_REBOOT, because="it is to reboot", doing="being stopped"),
+    Row("stop_to_restart", R.RUNNING,      R.NEEDS_START,  US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.NEEDS_START, because="it is to start anew", doing="being stopped"),
+    Row("install_updates", R.OLD_PACKAGES, R.NEEDS_REBOOT, US, INSTALL_UPDATES, ONE, because="apt offers updates", doing="installing its updates"),
+    Row("make_thin",       R.THICK_VOLUME, R.SMALL_POOL,   US, MAKE_THIN,       ONE, because="versions need a thin volume", doing="getting its thin pool"),
+    Row("extend_pool",     R.SMALL_POOL,   R.NEEDS_START,  US, EXTEND_POOL,     ONE, because="versions need room in the pool", doing="getting a larger pool"),
+    Row("reboot_node",     R.NEEDS_REBOOT, R.NEEDS_START,  US, REBOOT_NODE,     ONE, because="an update needs that, or the owner has asked for it", doing="rebooting"),
+    Row("start_node",      R.NEEDS_START,  R.DONE,         US, START_NODE,      ONE, because="nothing is left to do on it", doing="being started"),
 )
 # fmt: on
+STOPPING_STAGES = frozenset({"", *(row.event for row in TABLE if row.step is STOP_NODE)})
+WORKING_STAGES = frozenset(row.event for row in TABLE if row.step in (INSTALL_UPDATES, MAKE_THIN, EXTEND_POOL))
 
 
 @frozen

@@ -18,7 +18,7 @@ from states.model.by_name import PairsByName, TupleByName
 from states.model.consent import RecoveryRecord
 from states.model.fast_evolve import evolve
 from states.model.fullness import Fullness
-from states.model.job import NO_JOB, JobOnNode
+from states.model.job import JobRecord
 from states.model.layer_id import layer_id
 from states.model.mount_point import MountPointFiles
 from states.model.program_version import ProgramVersion
@@ -205,7 +205,7 @@ class NodeFacts:
     ] = ()  # with a service: its uptimes when DRBD last began and ceased to wait for its handler
     off_since: float = 0.0  # with a service: its uptime when it learnt that the other node is off; 0 if it has not
     next_version: str = ""  # of the module that it would load now; read only while 8.4 runs and DRBD 9 is wanted
-    job: JobOnNode = NO_JOB
+    jobs: tuple[JobRecord, ...] = ()
 
     @property
     def reachable(self) -> bool:

@@ -9,66 +9,63 @@ from enum import Enum
 
 from attrs import frozen
 
+ROLLING_RECORD = "rolling"
+
 
 class JobKind(Enum):
-    """Each value stands in the records on the nodes."""
+    """The value stands in the records on the nodes. `words`: the job's name in a sentence. `command`: begins such a job,
+    and also finishes an interrupted one."""
 
-    UPDATE = "update"
-    RESTART = "restart"
-    CONVERSION = "conversion"
-    UPGRADE = "upgrade"
+    words: str
+    command: tuple[str, ...]
+
+    UPDATE = "update", "the update", "update"
+    RESTART = "restart", "the rolling restart", "restart --rolling"
+    CONVERSION = "conversion", "the conversion", "up --convert-volumes"
+    UPGRADE = "upgrade", "the upgrade to DRBD 9", "up"
+    DRILL = "drill", "the drill", "drill"
+    BACKUP = "backup", "the backup", "backups now"
+    OWN_BACKUP = "own-backup", "the backup with your own program", "backup"
+    REBUILD = "rebuild", "the rebuild from a backup", "up"
+    VERSION = "version", "the job that takes a version", "versions take"
+    RESTORE = "restore", "the restore from a version", "versions restore"
+    PUT_BACK = "put-back", "the job that puts saved files back", "splitbrain put-back"
+
+    def __new__(cls, value: str, words: str = "", command: str = "") -> JobKind:
+        """Make a member from its row above."""
+        kind = object.__new__(cls)
+        kind._value_, kind.words, kind.command = value, words, tuple(command.split())
+        return kind
 
 
-class JobStage(Enum):
-    """What a job last began to do with its node. Each value stands in the records on the nodes."""
-
-    STOPPING = "stopping"
-    INSTALLING = "installing"
-    CONVERTING = "converting"
-    REBOOTING = "rebooting"
-    STARTING = "starting"
-    ENDED = "ended"
-
-
-JOB_NAMES = {
-    JobKind.UPDATE: "the update",
-    JobKind.RESTART: "the rolling restart",
-    JobKind.CONVERSION: "the conversion",
-    JobKind.UPGRADE: "the upgrade to DRBD 9",
-}
-JOB_COMMANDS = {
-    JobKind.UPDATE: ("update",),
-    JobKind.RESTART: ("restart", "--rolling"),
-    JobKind.CONVERSION: ("up", "--convert-volumes"),
-    JobKind.UPGRADE: ("up",),
-}
-"""The words that begin a job, and also finish an interrupted one."""
-STAGE_WORDS = {
-    JobStage.STOPPING: "being stopped",
-    JobStage.INSTALLING: "installing its updates",
-    JobStage.CONVERTING: "getting its thin pool",
-    JobStage.REBOOTING: "rebooting",
-    JobStage.STARTING: "being started",
-    JobStage.ENDED: "ending its work",
-}
-"""Each one follows "NODE is" or "NODE was"."""
+ROLLING_KINDS = frozenset({JobKind.UPDATE, JobKind.RESTART, JobKind.CONVERSION, JobKind.UPGRADE})
+"""They stop one node after the other, and share a table and a record."""
 
 
 @frozen
 class Job:
     """`holder`: the process that carries the job out, named as for a lease. `by`: USER@HOST. `since`: seconds since the
-    epoch. `nodes`: in their order. `boot_id`: of `node` when its turn began. `reboots`: the owner has asked for a
-    reboot of each node."""
+    epoch. `node`: where it works now. `stage`: the row of its table that it has last begun, and `doing`: the same in
+    words, to follow "NODE is"."""
 
     kind: JobKind
     holder: str
     by: str
     since: int
-    nodes: tuple[str, ...]
     node: str
-    stage: JobStage
-    boot_id: str = ""
-    reboots: bool = False
+    stage: str = ""
+    doing: str = "getting ready"
+    nodes: tuple[str, ...] = ()  # that get a turn each, in their order
+    boot_id: str = ""  # of `node`, before the job rebooted or crashed it
+    arguments: tuple[str, ...] = ()  # of the command that finishes it
+    resource: str = ""  # if each resource can have such a job at the same time
+    services: tuple[str, ...] = ()  # that it has to move back
+    is_left_to_node: bool = False  # it ends with its program on the node, and needs its holder no more
+
+    @property
+    def record_name(self) -> str:
+        """Jobs with the same record never run at the same time."""
+        return ROLLING_RECORD if self.kind in ROLLING_KINDS else f"{self.kind.value}.{self.resource}".rstrip(".")
 
     @property
     def nodes_done(self) -> tuple[str, ...]:
@@ -82,16 +79,14 @@ class Job:
 
 
 @frozen
-class JobOnNode:
-    """One node's record. `number` grows with each change, so the highest one is the newest. `job`: None if there is no
-    record that can be read. `has_holder`: the job's process has lately given a sign of life. `works`: a program of the
+class JobRecord:
+    """One record on one node. `number` grows with each change, so the highest one is the newest. `job`: None if it has
+    ended, or cannot be read. `has_holder`: the job's process has lately given a sign of life. `works`: a program of the
     job still runs on this node. `percent`: of the stage, if that is known."""
 
-    number: int = 0
+    name: str
+    number: int
     job: Job | None = None
     has_holder: bool = False
     works: bool = False
     percent: int | None = None
-
-
-NO_JOB = JobOnNode()

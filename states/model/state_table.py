@@ -55,6 +55,7 @@ class Row:
     deadline: float | None = None
     because: str = ""
     way: Direction | None = None
+    doing: str = ""  # in the table of a job: what its node does meanwhile, to follow "NODE is"
 
 
 @cache

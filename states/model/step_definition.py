@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from enum import Enum, auto
+from functools import partial
 from operator import attrgetter
 from types import NoneType
 from typing import Any
@@ -95,6 +96,9 @@ class StepKind:
 ONE, NONE = ActsOn.ONE_VOLUME, ActsOn.NO_VOLUME
 DRBD, DISK = WorksOn.DRBD, WorksOn.DISK
 ITSELF, RESOURCE, ALL = WaitsFor.ITSELF, WaitsFor.RESOURCE, WaitsFor.ALL
+
+job_step = partial(StepKind, timeout_seconds=0, acts_on=NONE, installs=True, exempt_from=GENERAL_RULES[1:])
+"""Makes a kind of step for a job. Its work has its own time limits, and the runs that it makes have their own rules."""
 
 
 class StepKey(str):

@@ -13,6 +13,7 @@ from states.machines.resource import worst_pair
 from states.model.clients_network import advice_for_cut_off_node, advise_move_back
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused, RunLedger, WantedResource
+from states.model.job import ROLLING_KINDS
 from states.model.layer_names import plain_name
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, reword_advice_for_status
 from states.model.service_checks import failed_check_advice
@@ -43,7 +44,7 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
     unserved = failed_check_advice(facts)
     if unserved is not None and advice_if_only_a_reboot_helps(goal, facts) is None:  # else the hang is the cause
         return unserved
-    seen = seen_job(facts)
+    seen = seen_job(facts, *ROLLING_KINDS)
     if seen is None:
         return _advice_beside_jobs(goal, facts, ledger)
     if seen.runs and all(node.reachable or node.name == seen.job.node for node in facts.nodes):

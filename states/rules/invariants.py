@@ -48,9 +48,8 @@ from states.model.step_kinds import Action
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.rules import config_safety_rules as config_rules
 from states.rules import disk_safety_rules as disk_rules
-from states.rules import stale_copy
+from states.rules import jobs, stale_copy
 from states.rules.fence_running_node import may_fence_running_peer
-from states.rules.jobs import STOPPED_FOR_WORK
 from states.rules.node_reachability import advice_for_unreachable_node
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
 from states.rules.rule_context_and_violation import RuleContext, RuleViolation, SafetyRule, first_violation
@@ -418,7 +417,7 @@ RULES: dict[str, SafetyRule] = {
         *witness_rules.RULES,
         SafetyRule("fence-the-lost-only", _refuse_unjustified_fencing),
         *ticket_rules.RULES,
-        STOPPED_FOR_WORK,
+        *jobs.RULES,
         SafetyRule("verify-at-rest", lambda asked: why_verify_cannot_run(asked.resource_pair)),
         SafetyRule(
             "discards-the-victim-only", lambda asked: losses.refuse_if_survivor_would_lose(asked.discard_context)

@@ -2,17 +2,49 @@
 
 from __future__ import annotations
 
+from enum import Enum, auto
+
 from attrs import evolve, frozen
 
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.job import JOB_COMMANDS, JOB_NAMES, NO_JOB, Job, JobKind, JobStage
+from states.model.goal import Goal
+from states.model.job import ROLLING_KINDS, Job, JobKind, JobRecord
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.state_enums import Direction, Role
+from states.rules.backup import refuse_backup
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
+
+REBOOT_FLAG = "--reboot"
+SEE_WHAT_RUNS = Advice("to see what runs", STATUS)
+
+
+class PairChange(Enum):
+    """What a command that is no job does to the pair."""
+
+    START = auto()  # it starts what is missing, or only compares
+    STOP = auto()  # it stops or moves something that serves
+    DELETE_VERSIONS = auto()
+
+
+AskedWork = Job | JobKind | PairChange
+_NEEDS_BOTH_NODES: set[Enum] = {*(set(JobKind) - {JobKind.VERSION}), PairChange.START, PairChange.STOP}
+_NEEDS_ITS_MOUNT: set[Enum] = {*ROLLING_KINDS, JobKind.DRILL, JobKind.REBUILD, PairChange.STOP}
+_HAS_A_SNAPSHOT = {JobKind.CONVERSION, JobKind.REBUILD}
+EXCLUDED: dict[JobKind, set[Enum]] = {
+    **dict.fromkeys((*ROLLING_KINDS, JobKind.DRILL, JobKind.REBUILD), _NEEDS_BOTH_NODES),
+    JobKind.RESTORE: {*_NEEDS_ITS_MOUNT, PairChange.DELETE_VERSIONS},
+    JobKind.PUT_BACK: {*_NEEDS_ITS_MOUNT},
+    JobKind.BACKUP: {*_HAS_A_SNAPSHOT},
+    JobKind.OWN_BACKUP: {*_HAS_A_SNAPSHOT},
+    JobKind.VERSION: set(),
+}
+"""What may not begin while a job runs, beside another job with the same record. A backup can last for days, and is
+simply repeated, so it keeps no update away. Nothing keeps a guard from taking its version."""
 
 
 @frozen
 class SeenJob:
-    """The pair's job, from the records of all nodes that answer. See `JobOnNode`."""
+    """A job that runs or was interrupted, from the records of all nodes that answer. See `JobRecord`."""
 
     job: Job
     has_holder: bool
@@ -29,54 +61,83 @@ class SeenJob:
         """To wait for the job, or to finish it if it was interrupted."""
         if not self.runs:
             return advice_to_finish(self.job)
-        task = ManualTask(ManualTaskKind.WAIT, f"wait until {JOB_NAMES[self.job.kind]} has ended")
+        task = ManualTask(ManualTaskKind.WAIT, f"wait until {self.job.kind.words} has ended")
         return Advice(command=STATUS, first=task)
 
 
 def advice_to_finish(job: Job) -> Advice:
     """Return the command that resumes a job."""
-    words = (*JOB_COMMANDS[job.kind], "--reboot") if job.reboots else JOB_COMMANDS[job.kind]
-    return Advice(f"to finish {JOB_NAMES[job.kind]}", orchestrate_command(*words))
+    return Advice(f"to finish {job.kind.words}", orchestrate_command(*job.kind.command, *job.arguments))
 
 
-def last_job_number(facts: ClusterFacts) -> int:
-    """Return the number of the newest record; 0 if there is none."""
-    return max((node.job.number for node in facts.nodes), default=0)
+def last_job_number(facts: ClusterFacts, name: str) -> int:
+    """Return the number of the newest record of this name; 0 if there is none."""
+    return max((record.number for node in facts.nodes for record in node.jobs if record.name == name), default=0)
 
 
-def seen_job(facts: ClusterFacts) -> SeenJob | None:
-    """Return the job that runs or was interrupted; None if there is none."""
-    records = [node.job for node in facts.nodes if node.job.job is not None]
-    job = max(records, key=lambda record: record.number).job if records else None
-    works = any(record.works for record in records)
-    if job is None or (job.stage is JobStage.ENDED and not works):
+def seen_jobs(facts: ClusterFacts) -> list[SeenJob]:
+    """Return the jobs that run or were interrupted, the oldest first."""
+    copies: dict[str, list[JobRecord]] = {}
+    for node in facts.nodes:
+        for record in node.jobs:
+            copies.setdefault(record.name, []).append(record)
+    return sorted(filter(None, map(_merge_copies, copies.values())), key=lambda seen: seen.job.since)
+
+
+def _merge_copies(copies: list[JobRecord]) -> SeenJob | None:
+    working = [copy.job for copy in copies if copy.works and copy.job is not None]
+    job = max(copies, key=lambda copy: copy.number).job or next(iter(working), None)
+    if job is None or (job.is_left_to_node and not working):
         return None
-    alive = [record for record in records if record.has_holder and record.job and record.job.holder == job.holder]
-    return SeenJob(job, bool(alive), works, alive[0].percent if alive else None)
+    alive = [copy for copy in copies if copy.has_holder and copy.job is not None and copy.job.holder == job.holder]
+    return SeenJob(job, bool(alive), bool(working), alive[0].percent if alive else None)
 
 
-def job_to_resume(facts: ClusterFacts, kind: JobKind, *, reboots: bool) -> Job | None:
+def seen_job(facts: ClusterFacts, *kinds: JobKind) -> SeenJob | None:
+    """Return the job of one of these kinds that runs or was interrupted."""
+    return next((seen for seen in seen_jobs(facts) if seen.job.kind in kinds), None)
+
+
+def job_to_resume(facts: ClusterFacts, kind: JobKind, *, reboots: bool = False) -> Job | None:
     """Return the unfinished job that a command of this kind goes on with. One that has rebooted no node is begun anew
     if the command asks for reboots."""
-    seen = seen_job(facts)
-    if seen is None or seen.job.kind is not kind or seen.job.stage is JobStage.ENDED:
+    seen = seen_job(facts, kind)
+    if seen is None or not {seen.job.node, *seen.job.nodes} <= {node.name for node in facts.nodes}:
         return None
-    is_about_these_nodes = set(seen.job.nodes) <= {node.name for node in facts.nodes}
-    return seen.job if is_about_these_nodes and (seen.job.reboots or not reboots) else None
+    return None if reboots and REBOOT_FLAG not in seen.job.arguments else seen.job
 
 
-def without_job(facts: ClusterFacts) -> ClusterFacts:
-    """Return the facts as they are after the job that they show has ended."""
-    return evolve(facts, nodes=tuple(evolve(node, job=NO_JOB) for node in facts.nodes))
+def without_job(facts: ClusterFacts, name: str) -> ClusterFacts:
+    """Return the facts as they are after the job with this record has ended."""
+    nodes = (evolve(node, jobs=tuple(one for one in node.jobs if one.name != name)) for node in facts.nodes)
+    return evolve(facts, nodes=tuple(nodes))
 
 
-def is_in_the_way(seen: SeenJob, facts: ClusterFacts, holder: str, *, has_died: bool) -> bool:
-    """Whether the job keeps the command of `holder` from changing the pair. `has_died`: the job's process is known to
-    have ended. An interrupted job is in no command's way, and neither is one whose node is fenced. A supervisor does
-    not ask, so no take-over waits."""
-    if seen.job.holder == holder or seen.job.node in facts.nodes_fenced:
+def change_of_goal(goal: Goal) -> PairChange:
+    """Return what a run towards this goal does to the pair."""
+    moves = goal.empties is not None or any(resource.to for resource in goal.resources)
+    stops = goal.direction is Direction.DOWN or goal.apply_config or bool(goal.consents)
+    return PairChange.STOP if moves or stops else PairChange.START
+
+
+def is_in_the_way(seen: SeenJob, facts: ClusterFacts, holder: str, asked: AskedWork, *, has_died: bool) -> bool:
+    """Whether a job keeps the command of `holder` from beginning another job, or from changing the pair. `has_died`: the
+    job's process is known to have ended. An interrupted job is in no command's way, and neither is one whose node is
+    fenced. A supervisor's repair does not ask, so no take-over waits."""
+    job, work = seen.job, asked.kind if isinstance(asked, Job) else asked
+    has_same_record = asked.record_name == job.record_name if isinstance(asked, Job) else asked is job.kind
+    if job.holder == holder or job.node in facts.nodes_fenced or not (has_same_record or work in EXCLUDED[job.kind]):
         return False
-    return seen.works or (seen.has_holder and not has_died)
+    only_follows = work is job.kind is JobKind.REBUILD
+    return (seen.works and not only_follows) or (seen.has_holder and not has_died)
+
+
+def is_given_up_by(goal: Goal, seen: SeenJob, *, has_died: bool) -> bool:
+    """Whether a typed run that this job has not kept away ends it. The process of a rolling job may only be asleep, and
+    must not go on with a node that the run starts or stops. Any other job is ended only by a whole `up`."""
+    is_interrupted = not seen.works and (has_died or not seen.has_holder)
+    is_whole_up = goal.direction is Direction.UP and bool(goal.cluster) and change_of_goal(goal) is PairChange.START
+    return seen.job.kind in ROLLING_KINDS or (is_interrupted and is_whole_up)
 
 
 def why_node_is_not_stopped(node: NodeFacts) -> str:
@@ -93,7 +154,28 @@ def why_node_is_not_stopped(node: NodeFacts) -> str:
 
 def _refuse_work_on_running_node(asked: RuleContext) -> tuple[str, Advice] | None:
     seen = why_node_is_not_stopped(asked.facts.node(asked.step.node))
-    return (seen, Advice("to see what runs", STATUS)) if seen else None
+    return (seen, SEE_WHAT_RUNS) if seen else None
 
 
-STOPPED_FOR_WORK = SafetyRule("stopped-for-work", _refuse_work_on_running_node)
+def _refuse_snapshot_of_lacking_copy(asked: RuleContext) -> tuple[str, Advice] | None:
+    refused = refuse_backup(asked.facts, asked.wanted, asked.step.node)
+    return None if refused is None else (refused.evidence, refused.advice)
+
+
+def _refuse_writes_on_secondary(asked: RuleContext) -> tuple[str, Advice] | None:
+    role = asked.own_side.role
+    seen = f"{asked.step.resource} on {asked.step.node} is {role.value}"
+    return None if role is Role.PRIMARY else (seen, SEE_WHAT_RUNS)
+
+
+def _refuse_crash_of_only_copy(asked: RuleContext) -> tuple[str, Advice] | None:
+    seen = f"the copies of {asked.step.resource} are not both connected and UpToDate"
+    return None if asked.resource_pair.is_connected_and_in_sync else (seen, SEE_WHAT_RUNS)
+
+
+RULES = (
+    SafetyRule("stopped-for-work", _refuse_work_on_running_node),
+    SafetyRule("backup-of-a-whole-copy", _refuse_snapshot_of_lacking_copy),
+    SafetyRule("write-where-primary", _refuse_writes_on_secondary),
+    SafetyRule("crash-beside-a-copy", _refuse_crash_of_only_copy),
+)

@@ -6,12 +6,6 @@ from collections.abc import Collection, Iterable, Mapping
 
 from attrs import Factory, define, frozen
 
-from states.abilities.installation.planned_reboot import (
-    SETTLE_SECONDS,
-    is_explained_by_reboot,
-    may_hand_over,
-    may_predate_hand_over,
-)
 from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
 from states.health.problem_kinds import FROZEN, NODE_SLOW, NOT_SERVED, SUSPECT, UNSEEN
@@ -29,6 +23,12 @@ from states.model.problem import Problem
 from states.model.state_enums import Node, Role
 from states.planning.late_disk import may_disk_be_late
 from states.watch.cluster_snapshot import ClusterSnapshot
+from states.watch.planned_reboot import (
+    SETTLE_SECONDS,
+    is_explained_by_reboot,
+    may_hand_over,
+    may_predate_hand_over,
+)
 from states.watch.supervisor_decision import REPAIR_FAILED
 
 MAX_ALARM_HOLD_SECONDS = 300.0

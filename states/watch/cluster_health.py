@@ -7,7 +7,6 @@ from enum import Enum
 
 from attrs import Factory, frozen
 
-from states.abilities.installation.planned_reboot import is_explained_by_reboot, nodes_in_reboot
 from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.plan import RepairPolicies
 from states.health.assessment import Assessment
@@ -17,6 +16,7 @@ from states.health.take_over_readiness import TakeOver
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger
 from states.model.problem import Problem, Severity, worst_first
+from states.watch.planned_reboot import is_explained_by_reboot, nodes_in_reboot
 from states.watch.supervisor_decision import decide_alarms_and_repair
 
 

@@ -18,7 +18,6 @@ import anyio
 
 from fixtures.lab.containers import NAMES
 from fixtures.torture.versioned_server import START_REPOSITORY, STOP_REPOSITORY
-from orchestrator.abilities.backup.nodes import BackupNodes
 from orchestrator.abilities.backup.probe import PROBES
 from orchestrator.abilities.backup.restore import restore_backup
 from orchestrator.cli.discover import BlankServersError
@@ -28,6 +27,7 @@ from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.state_enums import Layer, Node
 from tests.preparation.servers_support import SERVERS, TYPED
 from tests.support.containers import started
+from tests.support.jobs import site_of
 from tests.users.pair_support import CLUSTER, OWN_SHARES, PREPARE, Pair
 
 PASSWORD, LOGIN = "correct-horse-7", "login-word-9"
@@ -75,9 +75,14 @@ class Office(Pair):
         nodes = (NodeFacts(one.name, Node.REACHABLE, layers=up * (one is self.server)) for one in self.nodes)
         return ClusterFacts(tuple(nodes))
 
+    @property
+    def reader(self):
+        """The node that gets the snapshot."""
+        return next((one for one in self.nodes if one not in (self.server, *self.silent)), self.server)
+
     @asynccontextmanager
     async def view(self, *_, **__):
-        node = next((one for one in self.nodes if one not in (self.server, *self.silent)), self.server)
+        node = self.reader
         node.run(f"mkdir -p {VIEW}; umount {VIEW}; mount -o bind,ro {self.shared} {VIEW}", check=True)
         check = (
             "sh",
@@ -92,14 +97,16 @@ class Office(Pair):
     def alarms(self, *, leads=False, later=0):
         """What the probe answers. `leads`: to the leading supervisor."""
         remote = SimpleNamespace(config=load(self.path), transport=self)
-        question = Question(remote, self.facts(), time.time() + later, may_repair=leads)
+        question = Question(
+            remote, self.facts(), time.time() + later, may_repair=leads, journal=mock.Mock() if leads else None
+        )
         return [(one.code, one.cause) for one in anyio.run(PROBES[0].ask, question).problems]
 
     def restore(self, show=lambda _: None):
         config = load(self.path)
         facts = self.facts()
         facts = facts.with_node(facts.node(self.server.name).with_layer(LayerFact("ctdb", Layer.DOWN)))
-        return anyio.run(restore_backup, config, BackupNodes(self, config.backup), facts, show)
+        return anyio.run(restore_backup, site_of(config, self), facts, show)
 
     def files(self):
         return self.server.run('python3 - "$1"', self.shared, stdin=LIST_FILES, check=True).stdout.splitlines()
@@ -113,8 +120,12 @@ class Office(Pair):
         with (
             mock.patch("orchestrator.abilities.backup.start.consistent_view", self.view),
             mock.patch(
-                "orchestrator.cli.backups.look_at_all_nodes", mock.AsyncMock(side_effect=lambda _: self.facts())
+                "orchestrator.abilities.backup.start.look_at_all_nodes",
+                mock.AsyncMock(side_effect=lambda _: self.facts()),
             ),
+            mock.patch("orchestrator.abilities.backup.start.choose_node", side_effect=lambda *_: self.reader.name),
+            mock.patch("orchestrator.run.step_executor.refuse_if_rule_violated", return_value=None),  # there is no DRBD
+            mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.folder.parent / "state")),
             mock.patch("orchestrator.abilities.backup.restore.POLL_SECONDS", 0.5),
         ):
             yield self

@@ -7,15 +7,18 @@ import json
 import subprocess
 import sys
 from contextlib import redirect_stdout
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
 
 import anyio
+import click
 import pytest
 from attrs import evolve
 from click.testing import CliRunner
 
+from orchestrator.abilities.backup import start as starting
 from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
 from orchestrator.abilities.backup.on_node import loader
 from orchestrator.abilities.backup.on_node.job import unit_settings
@@ -23,7 +26,7 @@ from orchestrator.cli import backups as cli
 from orchestrator.cli.backups import stop_backup
 from orchestrator.config.backup import BackupSection
 from orchestrator.transport import CommandExited
-from states.abilities.backup.record import BackupRecord, GoodBackup, GoodTrial, Job, Stage
+from states.abilities.backup.record import BackupRecord, GoodBackup, GoodTrial, JobOnNode, Stage
 
 
 def test_each_module_is_sent_and_has_the_syntax_of_python_3_7():
@@ -46,7 +49,7 @@ def test_a_call_needs_only_a_bare_python(tmp_path):
 
 
 def test_a_stop_is_recorded_before_the_job_ends(monkeypatch):
-    nodes, known = mock.AsyncMock(), KnownBackups(BackupRecord(), {}, Job("n2", True, False, Stage.BACKUP, 0))
+    nodes, known = mock.AsyncMock(), KnownBackups(BackupRecord(), {}, JobOnNode("n2", True, False, Stage.BACKUP, 0))
     monkeypatch.setattr("orchestrator.cli.backups._read_config_with_backup", lambda _: None)
     monkeypatch.setattr("orchestrator.cli.backups._run", lambda _, work: anyio.run(work, None, nodes, known))
     CliRunner().invoke(stop_backup, ["--json"], catch_exceptions=False)
@@ -70,7 +73,7 @@ def test_systemd_leaves_the_job_alone_if_restic_runs_out_of_memory(version, is_s
     ],
 )
 def test_a_backup_that_was_running_already_does_not_pass_for_a_new_one(monkeypatch, words, starts, said):
-    job, trials = Job("n2", True, False, Stage.BACKUP, 0), [False]
+    job, trials = JobOnNode("n2", True, False, Stage.BACKUP, 0), [False]
     states = [KnownBackups(BackupRecord(trial=GoodTrial(0, "n2", 7, 1)), {}, job)]
 
     async def start(*_, trial):
@@ -83,11 +86,17 @@ def test_a_backup_that_was_running_already_does_not_pass_for_a_new_one(monkeypat
 
     nodes = mock.AsyncMock()
     nodes.read.side_effect = nodes.keep.side_effect = lambda _: states[-1]
-    for name in ("_read_config_with_backup", "_require_server", "open_log", "ProgressScreen"):
-        monkeypatch.setattr(cli, name, mock.Mock())
-    for name, value in (("start_backup", start), ("follow_job", follow), ("look_at_all_nodes", mock.AsyncMock())):
-        monkeypatch.setattr(cli, name, value)
-    monkeypatch.setattr(cli, "_run", lambda _, work: anyio.run(work, mock.Mock(), nodes, states[0]))
+    site = mock.Mock(watch=mock.Mock(show_message=partial(click.echo, err=True)))
+    for module, name, value in (
+        (cli, "_read_config_with_backup", mock.Mock()),
+        (cli, "carry_out_job", lambda _, __, work, **___: anyio.run(work, site)),
+        (cli, "_read_known", mock.AsyncMock(return_value=states[0])),
+        (cli, "follow_job", follow),
+        (starting, "BackupNodes", lambda *_: nodes),
+        (starting, "start_backup", start),
+        (starting, "look_at_all_nodes", mock.AsyncMock()),
+    ):
+        monkeypatch.setattr(module, name, value)
     ran = CliRunner().invoke(cli.back_up_now, words, obj={"log": None}, catch_exceptions=False)
     assert trials[1:] == starts
     assert said in ran.stderr

@@ -7,7 +7,7 @@ import json
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.recovery.backup import _freeze_limit_and_advice
+from orchestrator.abilities.snapshots.view import _freeze_limit_and_advice
 from states.abilities.backup.causes import Cause, diagnose
 from states.abilities.backup.problems import EXPLANATIONS, backup_problems
 from states.abilities.backup.record import (
@@ -15,7 +15,7 @@ from states.abilities.backup.record import (
     Failure,
     GoodBackup,
     GoodTrial,
-    Job,
+    JobOnNode,
     Stage,
     current_job,
     newest_record,
@@ -81,7 +81,7 @@ def test_what_is_old_is_an_alarm_with_the_progress_of_the_job():
         return list(backup_problems(NIGHTLY, record, job, LAST_NIGHT + days * DAY, is_watched=True))
 
     assert alarms(GOOD, 1.9) == []
-    (old,) = alarms(GOOD, 3, Job("n2", True, False, Stage.BACKUP, 0, 1 << 39, 1 << 40, 7200))
+    (old,) = alarms(GOOD, 3, JobOnNode("n2", True, False, Stage.BACKUP, 0, 1 << 39, 1 << 40, 7200))
     assert (old.code, old.evidence) == ("backup-old", "n2 backs up: 50 % of 1.0 TiB, 2 h left")
     untried = evolve(GOOD, trial=evolve(GOOD.trial, at=LAST_NIGHT - 14 * DAY))
     assert [one.code for one in alarms(untried, 1)] == ["trial-restore-old"]
@@ -146,7 +146,7 @@ def test_only_a_blank_file_system_or_an_unfinished_restore_is_overwritten():
 
 
 def test_a_failed_restore_holds_the_backups_back_only_until_one_is_made():
-    failed = Job("n1", False, True, Stage.RESTORE, LAST_NIGHT - HOUR, failure=failure())
+    failed = JobOnNode("n1", False, True, Stage.RESTORE, LAST_NIGHT - HOUR, failure=failure())
     assert current_job([failed], BackupRecord()) is failed
     assert current_job([failed], GOOD) is None
     assert current_job([evolve(failed, began=MIDNIGHT)], GOOD)

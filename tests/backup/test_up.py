@@ -10,7 +10,7 @@ from fixtures.sim.layers.stage import stack_config
 from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups, nodes_with
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.share import ShareSection
-from states.abilities.backup.record import BackupRecord, Job, Stage
+from states.abilities.backup.record import BackupRecord, JobOnNode, Stage
 from states.model.state_enums import Layer
 from tests.sim.long_copy_support import during_first_copy, with_fencing
 
@@ -25,7 +25,8 @@ CONFIGS = {
 def test_the_restore_finds_a_mount_and_no_server(tmp_path, monkeypatch, layout):
     found = []
 
-    def restore(config, facts, *_, **__):
+    async def restore(site, facts, _show):
+        config = site.remote.config
         is_mounted = all(nodes_with(config, facts, f"mount {name}") for name in config.mounts)
         running = {one.name.split()[0] for node in facts.nodes for one in node.layers if one.state is Layer.UP}
         found.append((is_mounted, bool(running & {"users", "ctdb", "samba", "units"})))
@@ -37,7 +38,7 @@ def test_the_restore_finds_a_mount_and_no_server(tmp_path, monkeypatch, layout):
         assert "restores the backup of 2026-01-31T21:00:00Z" in " ".join(said.out.split()), said
         await typed("up", "--no-wait")
 
-    monkeypatch.setattr("orchestrator.cli.backups.restore_before_serving", restore)
+    monkeypatch.setattr("orchestrator.abilities.up_down.up.restore_backup", restore)
     backup = BackupSection("/mnt/backups", "a-password", restore="2026-01-31T21:00:00Z")
     during_first_copy(tmp_path, act, evolve(CONFIGS[layout](), backup=backup))
     assert found == [(True, False), (True, True), (True, False)]
@@ -56,7 +57,7 @@ def test_status_shows_a_backup_while_it_runs(tmp_path, monkeypatch, layout):
         said = (await typed("status")).out
         assert "backs up" not in said
         assert "no record of a backup yet" in said
-        jobs.append(Job("linux-nas02", True, False, Stage.BACKUP, 1, 1 << 40, 4 << 40, 7200))
+        jobs.append(JobOnNode("linux-nas02", True, False, Stage.BACKUP, 1, 1 << 40, 4 << 40, 7200))
         assert "linux-nas02 backs up: 25 % of 4.0 TiB, 2 h" in (await typed("status")).out
 
     monkeypatch.setattr(BackupNodes, "read", read)

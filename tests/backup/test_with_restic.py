@@ -223,7 +223,10 @@ def test_a_person_follows_the_backup_that_a_supervisor_has_just_begun(tmp_path):
         await start_backup(*arguments, **options)
         raise LeaseHeldError("another backup holds the lease")
 
-    with started_office(tmp_path) as office, mock.patch("orchestrator.cli.backups.start_backup", lose_the_race):
+    with (
+        started_office(tmp_path) as office,
+        mock.patch("orchestrator.abilities.backup.start.start_backup", lose_the_race),
+    ):
         office.serve(office.first)
         assert office.type("backups now")["last_backup"]["node"] == office.second.name
 

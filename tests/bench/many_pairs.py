@@ -29,11 +29,12 @@ from fixtures.sim.sessions import RealPace
 from fixtures.sim.stage import Staging, stage, staged
 from fixtures.sim.transport import SimLines
 from fixtures.sim.world import World
-from orchestrator.cli.common import connect_to_nodes, journal_path, look_at_all_nodes, wall_clock
+from orchestrator.cli.common import connect_to_nodes, journal_path, wall_clock
 from orchestrator.cli.plan import plan_to_json
 from orchestrator.config import Config, load
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import own_holder_id
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command
 from orchestrator.run.engine import Engine

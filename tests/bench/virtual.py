@@ -13,8 +13,8 @@ from attrs import evolve, frozen
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.stage import QUICK, Scene, play
 from fixtures.sim.runs import Life, MortalTransport
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.cli.plan import plan_to_json
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import read_records
 from states.model.state_enums import Direction

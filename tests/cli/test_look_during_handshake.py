@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import HEALTHY, ONE, OTHER, SAME, WANTED, pair
-from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node.look_at_all import look_at_all_nodes
 from states.health.data_safety import CopiesState, resource_data_safety
 from states.model.goal import Goal
 from states.model.state_enums import ConnectionState, Direction, DiskState, ReplicationState, Role

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shlex
 from unittest import mock
 
@@ -27,7 +28,7 @@ from tests.domain.domain_support import SERVICE, SHARE, TEAM
 from tests.layers.ctdb.pair_support import FUNCTIONS, Pair, until, with_ctdb
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
-from tests.support.stack_cluster import loaded
+from tests.support.stack_cluster import facts_of, loaded
 
 pytestmark = pytest.mark.timeout(1800)  # the image may have to be built
 
@@ -85,10 +86,11 @@ class Service:
         serving = self.nodes().serving
         with (
             mock.patch("orchestrator.cli.common.make_transport", return_value=self.transport),
+            mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.folder)),
             mock.patch.multiple(
                 command,
                 read_config=lambda _: loaded(self.folder, f"{SERVICE}[share.open]\n"),
-                connect_and_look_at_nodes=mock.AsyncMock(),
+                connect_and_look_at_nodes=mock.AsyncMock(return_value=facts_of(self.config)),
                 serving_by_node=lambda *_: serving,
                 run_to_goal=lambda *_, waits: call(self.server, *start_domain_argv(self.config)),
             ),

@@ -18,7 +18,7 @@ from attrs import evolve
 from fixtures.situations import situations
 from states.abilities.preparation.plan import plan_preparation
 from states.abilities.preparation.steps import ServerFacts
-from states.machines.all_tables import MACHINES
+from states.machines.all_tables import JOBS, MACHINES
 from states.model import state_table
 from states.planning.plan import build_plan
 from tests.support.golden_plans import ARROWS, planned
@@ -35,8 +35,8 @@ TESTS_OF_COMMANDS = {
 
 OF_PREPARATION = [name for name in ARROWS if name.startswith("preparation:")]
 OF_ADDRESSES = [name for name in ARROWS if name.startswith("addresses:")]
-OF_JOBS = [name for name in ARROWS if name.startswith("rolling:")]
-"""tests/jobs/test_rolling_table.py holds each one against its target."""
+OF_JOBS = [name for name in ARROWS if name.partition(":")[0] in (*JOBS, "request")]
+"""tests/jobs holds each one against its target."""
 
 
 def overwrite(row, values):

@@ -12,7 +12,7 @@ from states.abilities.growth.steps import WIPE
 from states.abilities.recovery.steps import POWER_CYCLE
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.handshake import HandshakeVerdict
-from states.machines.all_tables import MACHINES, STEP_KINDS
+from states.machines.all_tables import JOBS, MACHINES, STEP_KINDS
 from states.machines.resource import PLANNED, classify_pair, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import DrbdGeneration
@@ -21,6 +21,7 @@ from states.model.state_enums import Direction, DiskContents, DiskState, Layer, 
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.stack_layers import REMEDY_BY_LAYER_STATE as LAYER_WAY_OUT
+from states.rules import jobs
 from states.rules.invariants import RULES
 from states.rules.stack_layers import LAYER_RULES
 from tests.support.golden_plans import planned
@@ -47,8 +48,8 @@ STEPS_NEVER_PLANNED = {Action.VERIFY, POWER_CYCLE, WIPE}  # each is a command's 
 STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["preparation"]}  # tests/preparation
 STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["addresses"]}  # tests/layers/ctdb/test_move.py, with its rule
 RULES_NEVER_REFUSED |= {"addresses-to-a-server"}
-STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["rolling"]}  # tests/jobs, with its rule
-RULES_NEVER_REFUSED |= {"stopped-for-work"}
+STEPS_NEVER_PLANNED |= {row.step for name in (*JOBS, "request") for row in MACHINES[name] if row.step}  # tests/jobs
+RULES_NEVER_REFUSED |= {rule.name for rule in jobs.RULES}
 VERDICTS_NEVER_MET = {HandshakeVerdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it
 FROM_EVERYWHERE = {(way, state) for way in Direction for state in Resource}
 

@@ -27,7 +27,7 @@ from states.arbiters.quorum.table import TieBreakerLink, classify_tie_breaker_li
 from states.arbiters.witness.installation import Enrolment, enrolment_state
 from states.arbiters.witness.plan import classify_rounds
 from states.arbiters.witness.table import Rounds
-from states.machines.all_tables import LISTS, MACHINE_OF_ROW, MACHINES
+from states.machines.all_tables import JOBS, LISTS, MACHINE_OF_ROW, MACHINES
 from states.machines.backing_disk import BackingDisk
 from states.machines.degraded import classify_lone_side
 from states.machines.resource import classify_pair, classify_single_side, worst_pair
@@ -75,7 +75,7 @@ IN_NO_PLAN = {
     ),
     *(f"resource:take_down_{name.lower()}:{name}" for name in ("Unrelated", "Unconfigured", "Inconsistent")),
     *(name for name in ARROWS if name.startswith("addresses:")),  # tests/layers/ctdb/test_move.py
-    *(name for name in ARROWS if name.startswith("rolling:")),  # tests/jobs/test_rolling_table.py
+    *(name for name in ARROWS if name.partition(":")[0] in (*JOBS, "request")),  # tests/jobs
     "layer:resize:Failed",  # a rule always refuses it
     # only a command takes these
     "resource:verify:Primary",

@@ -21,7 +21,7 @@ from orchestrator.abilities.installation.in_force import (
     refuse_undoing,
 )
 from orchestrator.abilities.installation.settings import settings_files
-from orchestrator.cli import up_down
+from orchestrator.abilities.up_down import reach
 from orchestrator.config import load
 from orchestrator.config.digest import config_digest
 from orchestrator.config.on_node_paths import NODE_FOLDER
@@ -154,7 +154,7 @@ def begin_up(pair, config, **wishes):
     """The messages before the first step."""
     said, goal = [], evolve(config.build_goal(Direction.UP), **wishes)
     remote = SimpleNamespace(config=config, transport=pair)
-    anyio.run(up_down._require_own_config, remote, goal, SimpleNamespace(show_message=said.append))
+    anyio.run(reach._require_own_config, remote, goal, SimpleNamespace(show_message=said.append))
     return said
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from fixtures.lab import LabSpec
 from orchestrator.abilities.gfs2_cache.install import UNIT
-from orchestrator.abilities.recovery.freeze import SCRIPT as FREEZE_SCRIPT
+from orchestrator.abilities.snapshots.freeze import SCRIPT as FREEZE_SCRIPT
 from tests.lab.cluster import N1, N2, Cluster, booted
 from tests.lab.working_day_support import Server, cost_of
 

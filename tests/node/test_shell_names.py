@@ -8,7 +8,8 @@ from functools import cache
 
 import pytest
 
-from orchestrator.abilities.recovery import backup, node_commands_for_saving
+from orchestrator.abilities.recovery import node_commands_for_saving
+from orchestrator.abilities.snapshots import view
 from orchestrator.abilities.versions import take
 from orchestrator.arbiters.handler import join_handler
 from orchestrator.node.follow import node_follower
@@ -26,11 +27,11 @@ PROGRAMS = {
     **HANDLERS,
     "rhcs handler": FILES["layers/rhcs/fence.sh"],
     "follower": node_follower.SCRIPT,
-    "backup": backup.SCRIPT,
+    "backup": view.SCRIPT,
     "save": node_commands_for_saving.FUNCTIONS,
     "health checks": FILES["node/load.sh"] + FILES["layers/service/health_checks.sh"],
 }
-ONLY_IN_PROGRAMS = r"/handler[/.]|rhcs/fence|/follow/|recovery/(backup|files|save)|health_checks"
+ONLY_IN_PROGRAMS = r"/handler[/.]|rhcs/fence|/follow/|snapshots/view|recovery/(files|save)|health_checks"
 LOOKS_AND_STEPS = [name for name in FILES if not re.search(ONLY_IN_PROGRAMS, name)]
 """Any of these may be sent together."""
 REPLACED_FOR_RHCS = {"running", "look_stack", "pv_rows", "lv_rows", "pvs_of", "service", "create_vg", "create_lv"}

@@ -130,7 +130,7 @@ def _moved(config: Config) -> Any:
 
     with (
         mock.patch.object(move, "_look_before_move", look),
-        mock.patch.object(move, "run_to_goal", return_value=(GoalReached(), facts_of(config), 0)),
+        mock.patch.object(move, "move_service", return_value=(GoalReached(), facts_of(config), 0)),
         mock.patch.object(move, "warn_of_differences", return_value=[]),
     ):
         return json.loads(_typed(move.move, "files", "--json", config=config.path, log=None))

@@ -11,7 +11,7 @@ import pytest
 from attrs import evolve
 
 from orchestrator.abilities.recovery.saved_files import SavedFiles, extract_all_files
-from orchestrator.cli.up_down import open_journal_and_screen
+from orchestrator.cli.invocation import open_invocation
 from orchestrator.logs import write_traceback_file
 from orchestrator.node.script_runner import parse_node_reply
 from orchestrator.probes.set_up import world_readable_findings
@@ -63,12 +63,12 @@ def test_what_is_kept_here_is_for_its_user_alone(tmp_path: Path) -> None:
     config = loaded(tmp_path)
     before = os.umask(0o022)
     try:
-        with open_journal_and_screen({"log": tmp_path / "log"}, config, quiet=True) as (journal, _):
+        with open_invocation({"log": tmp_path / "log"}, config, quiet=True) as typed:
             (tmp_path / "archives").mkdir()
             (tmp_path / "archives/r0.report.txt").write_text("which files")
         modes = [
             path.stat().st_mode & 0o077
-            for path in (journal.path, tmp_path / "log", *(tmp_path / "archives").rglob("*"))
+            for path in (typed.journal.path, tmp_path / "log", *(tmp_path / "archives").rglob("*"))
         ]
         assert modes == [0, 0, 0]
         assert os.umask(0o022) == 0o022, "other files are as they were"

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.recovery import freeze, node_disk
+from orchestrator.abilities.recovery import node_disk
+from orchestrator.abilities.snapshots import freeze
 from orchestrator.cli import recover
 from orchestrator.errors import RefusedError
 from states.model.consent import Consent

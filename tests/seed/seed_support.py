@@ -9,8 +9,8 @@ from attrs import define, field
 from fixtures.sim.layers.rhcs.stack import RhcsStack
 from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config, load
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from states.health.boot_facts import BootFacts
 from states.model.facts import ClusterFacts

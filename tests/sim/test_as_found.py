@@ -8,9 +8,9 @@ from fixtures.sim.drbd.disks import EXT4
 from fixtures.sim.layers.service.serving import WHERE
 from fixtures.sim.routine_work import MIB, edit, fill_disk, pair_a_disk_with_data, replace_a_disk
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.as_found import as_found_findings
 from orchestrator.run.journal import Journal

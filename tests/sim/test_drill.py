@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import contextmanager
 from functools import partial
 
 import anyio
@@ -15,8 +16,10 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import service_config, with_fencing
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.shell import register_library
+from orchestrator.abilities.drill.job import DrillJob
 from orchestrator.abilities.drill.run import SCRIPT
 from orchestrator.cli import drill as command
+from orchestrator.cli.move import move
 from orchestrator.node.records import format_drill_record, parse_node_records
 from states.model.drill_record import DrillRecord, DrillResult
 from tests.installation.released_file_server_support import keys_that_have_gone
@@ -143,7 +146,7 @@ def test_it_says_what_it_costs_and_does_nothing_without_an_answer(tmp_path):
 
 def test_it_refuses_if_the_service_has_moved_while_it_asked(tmp_path, monkeypatch):
     def move_and_say_yes(question):
-        click.get_current_context().invoke(command.move, service="files", quiet=True)
+        click.get_current_context().invoke(move, service="files", quiet=True)
 
     async def act(scene, watchman):
         owner = Owner(scene, tmp_path)
@@ -223,18 +226,24 @@ def test_it_fails_if_the_node_does_not_come_back(tmp_path):
     ],
 )
 def test_ctrl_c_says_how_the_pair_is_and_what_to_type(tmp_path, monkeypatch, stage, seconds, advised):
-    whole_stage, stages = command.Rehearsal._stage, []
+    whole_stage, whole_run, stages, ctrl_c = DrillJob._stage, DrillJob.run, [], []
 
-    async def for_a_while(work, drill):
-        with anyio.move_on_after(seconds):
-            await work(drill)
-
-    def interrupted(rehearsal, work):
+    async def interrupted_stage(job, work):
         stages.append(work)
-        if len(stages) != stage:
-            return whole_stage(rehearsal, work)
-        if seconds:
-            whole_stage(rehearsal, partial(for_a_while, work))
+        if len(stages) == stage:
+            ctrl_c[0].deadline = anyio.current_time() + seconds
+            if not seconds:
+                await anyio.sleep_forever()
+        await whole_stage(job, work)
+
+    async def run_until_ctrl_c(job, *arguments):
+        with anyio.CancelScope() as scope:
+            ctrl_c.append(scope)
+            await whole_run(job, *arguments)
+
+    @contextmanager
+    def raise_afterwards():  # as the event loop does, after it has cancelled its task
+        yield
         raise KeyboardInterrupt
 
     async def act(scene, watchman):
@@ -244,8 +253,11 @@ def test_ctrl_c_says_how_the_pair_is_and_what_to_type(tmp_path, monkeypatch, sta
         assert "the drill was interrupted\n  seen: " in said.err
         assert advised in said.err.partition("the drill was interrupted")[2]
         assert (await owner.last_drill())["result"] == "interrupted"
+        assert "jobs" not in json.loads((await owner.type("status", "--json")).out)
 
-    monkeypatch.setattr(command.Rehearsal, "_stage", interrupted)
+    monkeypatch.setattr(DrillJob, "_stage", interrupted_stage)
+    monkeypatch.setattr(DrillJob, "run", run_until_ctrl_c)
+    monkeypatch.setattr(command, "_terminate_as_interrupt", raise_afterwards)
     supervised(tmp_path, act, with_fencing(service_config()))
 
 

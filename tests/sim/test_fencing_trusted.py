@@ -12,10 +12,10 @@ from fixtures.sim.runs import Life, MortalTransport
 from fixtures.sim.seeds import NAMES
 from orchestrator.abilities.history.on_nodes import read_history_on_node
 from orchestrator.cli import check, fence
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config.fence import FenceDeviceSection
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.layers.fencing.files import FENCE_FOLDER
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, fence_node
 from orchestrator.run.journal import read_records

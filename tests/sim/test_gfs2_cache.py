@@ -11,8 +11,8 @@ from fixtures.sim.layers.stage import play
 from fixtures.sim.transport import SimTransport
 from orchestrator.abilities.gfs2_cache.install import PROGRAM_PATH, install_cache_limit
 from orchestrator.abilities.gfs2_cache.probe import PROBES
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.drbd.forecasts import build_forecaster
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import call_node
 from orchestrator.probes.probe import Question

@@ -5,7 +5,7 @@ from __future__ import annotations
 from fixtures.sim.layers.stage import Scene, play
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from states.model.facts import ClusterFacts
 from states.model.state_enums import ConnectionState

@@ -22,8 +22,8 @@ from fixtures.sim.world import Tempo, World
 from fixtures.situations import HERE, NAMES, load
 from fixtures.situations.simulated import furnish, make
 from orchestrator.abilities.recovery.cancel_victim_choice import withdraw_victim
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener

@@ -15,10 +15,10 @@ from fixtures.sim.scratch import scratch
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
 from orchestrator.abilities.recovery.power_cycle import VictimPowerCycler, recovery_with_hung_victim
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config import Config
 from orchestrator.config.stack_sections import FenceSection
 from orchestrator.errors import OrchestrateError, RefusedError
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal, read_records
 from orchestrator.run.progress_listener import SilentProgressListener

@@ -12,8 +12,8 @@ import pytest
 from fixtures.sim.clock import sleep
 from fixtures.sim.machine import Finished
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.node import look
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from states.model.facts import ClusterFacts, DrbdGeneration
 from tests.sim.bare_pair import Bare, play

@@ -19,7 +19,7 @@ from fixtures.sim.scratch import scratch
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
 from fixtures.sim.world import Tempo
-from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.engine import Engine

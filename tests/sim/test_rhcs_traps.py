@@ -13,8 +13,8 @@ from fixtures.sim.layers.stage import Scene
 from fixtures.sim.runs import Said
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.drbd.files import render_resource_file
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from states.health.cluster_findings import collect_findings
 from states.model.facts import DrbdGeneration

@@ -16,10 +16,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from fixtures.sim.sessions import words_of
-from orchestrator.cli.common import connect_to_nodes, journal_path, look_at_all_nodes, wall_clock
+from orchestrator.cli.common import connect_to_nodes, journal_path, wall_clock
 from orchestrator.config import Config
 from orchestrator.node.follow.event_streams import EVENTS2_ARGV
 from orchestrator.node.lease import own_holder_id
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal

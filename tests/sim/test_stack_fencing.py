@@ -12,7 +12,7 @@ from fixtures.sim.layers.fencing.parting import Parting, parting
 from fixtures.sim.layers.stage import WHERE, Scene, play, stack_config
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all_nodes
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from states.model.remedy import Advice
 from states.model.service_checks import facts_with_unserved

@@ -9,9 +9,9 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import LeaseHeldError
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.supervisor.observe.standby import Standby
 from states.model.state_enums import Direction

@@ -36,7 +36,7 @@ from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
-from states.rules import invariants
+from states.rules import invariants, jobs
 from states.rules.invariants import RULES
 from states.rules.rule_context_and_violation import RuleContext
 from tests.states.invariants_support import (
@@ -554,7 +554,7 @@ def test_every_rule_is_asked_about_here() -> None:
     }
     elsewhere |= {"wipe-unused-only", "same-sector-size"}  # tests/sim/test_as_found.py
     elsewhere.add("new-disk-new-metadata")  # tests/states/test_doubted_disks.py
-    elsewhere.add("stopped-for-work")  # tests/jobs/test_rolling_table.py
+    elsewhere |= {rule.name for rule in jobs.RULES}  # tests/jobs
     elsewhere.add("primary-first")  # tests/recovery/test_three_copies.py
     elsewhere |= {rule.name for rule in ticket_rules.RULES}  # tests/states/test_on_nodes.py
     elsewhere |= {rule.name for rule in witness_rules.RULES}  # tests/witness/test_decisions.py

@@ -8,7 +8,6 @@ from attrs import evolve
 
 from fixtures.situations import HERE, ONE, OTHER, load, situations
 from states.abilities.history.recorded_step import read_step_key
-from states.abilities.installation.planned_reboot import SETTLE_SECONDS
 from states.abilities.repair.plan import RepairPolicies, SupervisorDecision
 from states.arbiters.witness.arbiter import WITNESS
 from states.health.assessment import Assessment
@@ -27,6 +26,7 @@ from states.model.problem import ClientsOf, LayerOnNode, Problem
 from states.model.state_enums import Direction
 from states.planning.decide import decide
 from states.watch.alarm_timing import OUTAGE_SECONDS, AlarmTimer, Moment
+from states.watch.planned_reboot import SETTLE_SECONDS
 
 
 def test_no_two_kinds_have_one_code():

@@ -122,14 +122,14 @@ class Terminal(io.StringIO):
 def test_only_a_person_takes_the_risk(tmp_path, monkeypatch, capsys, stdin, flags, risked, ends_well):
     goals = []
 
-    def go(config, asked, journal, screen, **_):
+    def go(invocation, asked, **_):
         goals.append(asked.risks_old_data)
         if not asked.risks_old_data:
             raise RefusedError(build_plan(DEGRADED, BOOTED).refused)
         return RunOutcome(GoalReached(), BOOTED, 1)
 
     monkeypatch.setattr("sys.stdin", stdin)
-    monkeypatch.setattr("orchestrator.cli.up_down.run_to_goal", go)
+    monkeypatch.setattr("orchestrator.abilities.up_down.up.run_to_goal", go)
     monkeypatch.setattr("orchestrator.cli.up_down.print_run_outcome", lambda *_, **__: None)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     (tmp_path / "cluster.toml").write_text(UNREACHABLE)

@@ -9,8 +9,7 @@ import states
 from orchestrator.node.steps import CALLS
 from states.abilities.growth.steps import ENLARGE_DISK, TABLE, WIPE, Disk, NewSize, Size
 from states.abilities.recovery.steps import SAVE
-from states.machines import rolling
-from states.machines.all_tables import MACHINE_OF_ROW, STEP_KINDS
+from states.machines.all_tables import JOBS, MACHINE_OF_ROW, MACHINES, STEP_KINDS
 from states.model.goal import Step
 from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
@@ -20,11 +19,14 @@ from states.rules.invariants import RULES
 def test_every_kind_has_a_row_and_a_name_of_its_own():
     homes = [Action, *(import_module(one.name) for one in walk_packages(states.__path__, "states."))]
     defined = {value for home in homes for value in vars(home).values() if isinstance(value, StepKind)}
-    assert defined == set(STEP_KINDS.values())
+    assert defined | {row.step for row in MACHINES["request"]} == set(STEP_KINDS.values())
 
 
 def test_every_kind_that_runs_on_a_node_has_a_call():
-    assert set(CALLS) == set(STEP_KINDS.values()) - {SAVE, *(row.step for row in rolling.TABLE)}
+    assert set(CALLS) == set(STEP_KINDS.values()) - {
+        SAVE,
+        *(row.step for name in (*JOBS, "request") for row in MACHINES[name]),
+    }
 
 
 def test_every_rule_judges_a_step_and_every_named_rule_exists():

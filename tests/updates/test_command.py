@@ -21,7 +21,7 @@ def test_a_node_that_was_left_stopped_is_named_although_no_update_is_left(tmp_pa
     monkeypatch.setattr(command, "read_config", lambda _: config)
     monkeypatch.setattr(command, "connect_and_look_at_nodes", mock.AsyncMock(return_value=facts))
     found = [NodeUpdates(ONE), NodeUpdates(OTHER)]
-    monkeypatch.setattr(command, "_look_on_all_nodes", mock.AsyncMock(return_value=found))
+    monkeypatch.setattr(command, "_find", mock.AsyncMock(return_value=found))
     ran = CliRunner().invoke(command.update, ["--json"], obj={}, standalone_mode=False, catch_exceptions=False)
     assert (ran.return_value, json.loads(ran.stdout)["rebooted"]) == (0, [])
     assert [OTHER in ran.stderr, "orchestrate up" in ran.stderr, bool(ran.stderr)] == [bool(stopped)] * 3

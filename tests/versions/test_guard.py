@@ -17,6 +17,7 @@ from orchestrator.abilities.versions.store import NodeError, ThinVolume, Version
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
 from states.abilities.versions.room import DAY_SECONDS as DAY
+from tests.support.jobs import UnrecordedJob
 from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, ONE, OTHER, report, use
 
 SETTINGS = GuardSettings(VersionsSection(), {ONE: "pair/r0", OTHER: "pair/r0"}, (VersionedMount("files", "/files"),))
@@ -136,8 +137,11 @@ def taken_at(monkeypatch, reports, **more):
     monkeypatch.setattr(take, "nodes_for_version", lambda *_: {ONE: "", OTHER: ""})
     monkeypatch.setattr(take, "primary_nodes", lambda *_: [ONE])
     monkeypatch.setattr(take, "node_shell", lambda _, node: SimpleNamespace(node=node, call=call))
-    monkeypatch.setattr(take, "_Take", lambda *given: Mock(run=AsyncMock(return_value=given[-1])))
-    return anyio.run(lambda: take.take_version(remote, SETTINGS, Mock(nodes=()), Mock(), **more))
+    monkeypatch.setattr(take, "running_job", lambda site, *_, **__: UnrecordedJob(site))
+    for name in ("_take_snapshots", "_finish_where_in_sync"):
+        monkeypatch.setattr(take._Take, name, AsyncMock())
+    taken = anyio.run(lambda: take.take_version(Mock(remote=remote), SETTINGS, Mock(nodes=()), **more))
+    return taken and taken.at
 
 
 def test_a_failed_trim_prevents_only_the_very_first_version(monkeypatch):

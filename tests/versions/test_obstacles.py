@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import struct
 import subprocess
+from functools import partial
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
@@ -13,15 +14,16 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import HERE, WANTED, load, pair
-from orchestrator.abilities.versions import on_node, places, probe, store, take
+from orchestrator.abilities.versions import convert, on_node, places, probe, store, take
 from orchestrator.abilities.versions.reports import NodeAnswer
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
-from orchestrator.cli import versions_convert
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.probes.probe import Question
 from states.abilities.versions.layout import BackingVolume
 from states.abilities.versions.room import DAY_SECONDS as DAY
+from states.abilities.versions.table import VersionState
+from tests.support.jobs import UnrecordedJob
 from tests.versions.pools_support import HOUR, NEWEST, NOW, ONE, OTHER, report
 
 SETTINGS = GuardSettings(VersionsSection(), {ONE: "pair/r0", OTHER: "pair/r0"}, (VersionedMount("files", "/files"),))
@@ -86,9 +88,8 @@ def take_with_busy_lvm(monkeypatch, busy, calls):
         monkeypatch.setattr(take, name, Mock())
     monkeypatch.setattr(take, "look_again", AsyncMock())
     shells = {node: shell(node) for node in (ONE, OTHER)}
-    return anyio.run(
-        take._Take(Mock(), SETTINGS, shells, NOW).run, Mock(), shells[ONE], ["/files"], {ONE: "", OTHER: ""}
-    )
+    work = take._Take(UnrecordedJob(Mock()), SETTINGS, shells, shells[ONE], ["/files"], {ONE: "", OTHER: ""}, [], NOW)
+    return anyio.run(work.run, VersionState.DUE)
 
 
 def test_clients_do_not_wait_for_a_node_whose_lvm_is_busy(monkeypatch):
@@ -121,11 +122,12 @@ def test_the_wait_for_lvm_ends_and_leaves_no_note(tmp_path, held, lvs_code, code
 
 def test_a_resync_prevents_a_conversion_but_no_extension(monkeypatch):
     def chosen(volume):
-        monkeypatch.setattr(versions_convert, "_read_volumes", AsyncMock(return_value=[volume]))
-        return versions_convert.volumes_to_convert(Mock(), Mock(), Mock(), agreed=True, may_ask=False)
+        monkeypatch.setattr(convert, "read_backing_volume", AsyncMock(return_value=volume))
+        remote = Mock(config=Mock(storage_nodes=[ONE]))
+        return anyio.run(partial(convert.volumes_to_convert, remote, Mock(), Mock(), agreed=True))
 
     for name, result in (("versioned_resource", "r0"), ("primary_nodes", [ONE]), ("running_resyncs", {"r0": Mock()})):
-        monkeypatch.setattr(versions_convert, name, Mock(return_value=result))
+        monkeypatch.setattr(convert, name, Mock(return_value=result))
     thick = BackingVolume(ONE, "/dev/pair/r0", "pair/r0", 80 << 20, 20 << 20, lvm=(2, 3, 31), has_thin_tools=True)
     thin = evolve(thick, pool="pair/pool", pool_kib=thick.kib)
     assert chosen(thin) == [thin]

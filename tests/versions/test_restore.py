@@ -9,14 +9,19 @@ import shutil
 import time
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime
+from functools import partial
 from types import SimpleNamespace
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
+import anyio
 import pytest
 from click.testing import CliRunner
 
 from orchestrator.abilities.versions import guard, on_node, places, spelling
+from orchestrator.abilities.versions import pair as versioned_pair
+from orchestrator.abilities.versions import restore as restore_job
 from orchestrator.abilities.versions.files import guard_settings
+from orchestrator.abilities.versions.pair import VersionedPair
 from orchestrator.abilities.versions.paths import format_time, version_at
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
 from orchestrator.abilities.versions.store import NodeError
@@ -25,6 +30,7 @@ from orchestrator.errors import ConfigError, StepFailedError
 from states.abilities.versions.problems import GuardReport, NamedPool
 from states.abilities.versions.room import DAY_SECONDS as DAY
 from states.abilities.versions.room import PoolUse
+from tests.support.jobs import UnrecordedJob, site_of
 from tests.support.stack_cluster import loaded
 
 AT = 19_000 * DAY + 17 * 3600
@@ -78,8 +84,13 @@ def office(tmp_path, monkeypatch):
         monkeypatch.setattr(on_node, name, Mock() if name == "run" else Mock(getrlimit=lambda _: (0, 0)))
     monkeypatch.setattr(cli, "read_config", lambda _: config)
     monkeypatch.setattr(cli, "_open_pair", open_pair)
-    monkeypatch.setattr(cli, "run_on_node", run_on_node)
-    monkeypatch.setattr(cli, "take_version", take_version)
+    monkeypatch.setattr(cli, "carry_out_job", lambda _, __, job, **___: anyio.run(job, site_of(config, None)))
+    pair.history_of = partial(VersionedPair.history_of, pair)
+    for module in (restore_job, versioned_pair):
+        monkeypatch.setattr(module, "run_on_node", run_on_node)
+        monkeypatch.setattr(module, "look_at_versions", AsyncMock(return_value=pair))
+    monkeypatch.setattr(restore_job, "take_version", take_version)
+    monkeypatch.setattr(restore_job, "running_job", UnrecordedJob)
     return found
 
 
@@ -279,11 +290,11 @@ def test_each_listed_time_finds_its_version_when_the_clocks_change(berlin):
 
 
 def test_only_the_named_version_is_deleted_when_the_clocks_change(office, berlin, monkeypatch):
-    async def delete(_config, chosen):
+    async def delete(_site, chosen):
         return {"nas01": chosen}
 
     office.pair.versions = AUTUMN
-    monkeypatch.setattr(cli, "_delete", delete)
+    monkeypatch.setattr(cli, "delete_versions", delete)
     for at in AUTUMN:
         assert json.loads(typed("delete", format_time(at), "--yes", "--json").output) == {"deleted": {"nas01": [at]}}
 

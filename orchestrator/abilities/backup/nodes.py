@@ -27,7 +27,7 @@ from states.abilities.backup.problems import BACKUP_FAILED, explain_failure
 from states.abilities.backup.record import (
     BackupRecord,
     Failure,
-    Job,
+    JobOnNode,
     Stage,
     current_job,
     newest_record,
@@ -61,7 +61,7 @@ class KnownBackups:
 
     record: BackupRecord
     copies: Mapping[str, BackupRecord]
-    job: Job | None
+    job: JobOnNode | None
 
 
 @cache
@@ -162,6 +162,12 @@ def first_mount(config: Config) -> str:
     """The name of the file system that has the pair's users."""
     names = (name for name, mount in config.mounts.items() if mount == config.samba_mount)
     return next(names, next(iter(config.mounts)))
+
+
+def resources_with_mounts(config: Config) -> list[str]:
+    """Return the resources that a backup has."""
+    sections = ((config.service.get(name) or config.filesystem[name]) for name in config.mounts)
+    return list(dict.fromkeys(section.resource for section in sections))
 
 
 def has_ctdb_identity(config: Config) -> bool:

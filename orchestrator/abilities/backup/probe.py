@@ -15,6 +15,7 @@ from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups, NodeF
 from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
 from orchestrator.node.lease import own_holder_id
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
+from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.abilities.backup.problems import ALARM_KINDS, RESTORE_UNFINISHED, SUBJECT, backup_problems, describe_job
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
@@ -31,9 +32,9 @@ async def _ask_backups(question: Question) -> Answer:
     known = await nodes.read(names)
     if not known.copies:
         return Answer(silent=frozenset({SUBJECT}), unheard=frozenset(question.running))
-    if question.may_repair and known.job is None:
+    if question.journal is not None and known.job is None:
         try:
-            known = await _keep_schedule(question, nodes, known)
+            known = await _keep_schedule(question, question.journal, nodes, known)
         except NodeFailedError as error:
             known = evolve(known, record=evolve(known.record, backup_failure=error.failure))
     is_watched = question.may_repair or config.supervise.on_nodes
@@ -45,10 +46,11 @@ async def _ask_backups(question: Question) -> Answer:
     return Answer(problems, activities=(describe_job(job),) if job and not job.restores else ())
 
 
-async def _keep_schedule(question: Question, nodes: BackupNodes, known: KnownBackups) -> KnownBackups:
+async def _keep_schedule(question: Question, journal: Journal, nodes: BackupNodes, known: KnownBackups) -> KnownBackups:
     """Give each node the newest record, and start a backup if one is due. Raises NodeFailedError if no node takes the
     record."""
     from orchestrator.abilities.backup.start import serving_node, start_backup  # `status` must not wait for these
+    from orchestrator.run.job import JobSite
 
     config, facts, began = question.config, question.facts, anyio.current_time()
     known = await nodes.keep(known) if known.record.since else await nodes.keep(known, since=question.now)
@@ -64,7 +66,7 @@ async def _keep_schedule(question: Question, nodes: BackupNodes, known: KnownBac
 
     # the alarm is made from the record. There, an attempt that has given way to a command counts as interrupted
     with suppress(RefusedError, StepFailedError, LeaseHeldError):
-        await start_backup(question.remote, known, server, holder, SilentProgressListener(), clock)
+        await start_backup(JobSite(question.remote, journal, SilentProgressListener(), holder, clock), facts, known)
     return await nodes.read(known.copies)
 
 

@@ -1,4 +1,4 @@
-"""Restores a backup onto mounted, blank file systems. If it is interrupted, the next call goes on."""
+"""The job of a rebuild: restores a backup onto mounted, blank file systems. If it is interrupted, the next call goes on."""
 
 from __future__ import annotations
 
@@ -6,26 +6,37 @@ from collections.abc import Callable
 
 import anyio
 
-from orchestrator.abilities.backup.nodes import BackupNodes, NodeFailedError, first_mount, has_ctdb_identity, nodes_with
+from orchestrator.abilities.backup.nodes import (
+    BackupNodes,
+    NodeFailedError,
+    first_mount,
+    has_ctdb_identity,
+    nodes_with,
+    resources_with_mounts,
+)
 from orchestrator.config import Config
 from orchestrator.config.mount_options import FLUSH_EACH_NAME, options_for_shares
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
+from orchestrator.run.job import JobSite, RowWork, running_job
 from orchestrator.text.node_records import RECORD_PATHS
-from states.abilities.backup.record import Job
+from states.abilities.backup.record import JobOnNode
 from states.abilities.backup.restore import RestoreTarget, is_restored, refuse_restore, refuse_unfit_targets
+from states.abilities.backup.table import REBUILD, Rebuild, rebuild_state
 from states.abilities.installation.leadership import supervisor_status_of_nodes
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused
+from states.model.job import JobKind
 from states.model.layer_id import layer_id
 from states.model.profiles import FILE_SERVER_LAYERS
 from states.model.remedy import UP, advise_edit
 from states.model.state_enums import Layer
+from states.rules.jobs import seen_job
 
 POLL_SECONDS = 2.0
 SILENT_POLLS = 30
 
 
-async def follow_job(nodes: BackupNodes, node: str, show: Callable[[Job], None]) -> Job | None:
+async def follow_job(nodes: BackupNodes, node: str, show: Callable[[JobOnNode], None]) -> JobOnNode | None:
     """Wait until the job on that node has ended, and return it if it is a restore that has failed. Raises
     StepFailedError if the node stays silent."""
     silent = 0
@@ -40,25 +51,43 @@ async def follow_job(nodes: BackupNodes, node: str, show: Callable[[Job], None])
     raise StepFailedError(f"{node} does not answer. If it still runs, its work goes on.\n  next: type the same again")
 
 
-async def restore_backup(config: Config, nodes: BackupNodes, facts: ClusterFacts, show: Callable[[Job], None]) -> bool:
+async def restore_backup(site: JobSite, facts: ClusterFacts, show: Callable[[JobOnNode], None]) -> bool:
     """Restore the backup that cluster.toml names, or follow the restore that runs. Return False if the backup was
-    restored before. Raises RefusedError, ConfigError and StepFailedError."""
-    time = config.backup.restore
+    restored before. Raises RefusedError, ConfigError, LeaseHeldError and StepFailedError."""
+    config = site.remote.config
+    nodes, time = BackupNodes(site.remote.transport, config.backup), config.backup.restore
     homes = {name: nodes_with(config, facts, f"mount {name}") for name in config.mounts}
     if unmounted := [name for name, found in homes.items() if not found]:
         raise StepFailedError(f"no node has mounted {unmounted[0]}.\n  next: orchestrate status")
-    job = (await nodes.read(node.name for node in facts.nodes if node.reachable)).job
-    if job is None or not (job.restores and job.runs):
-        if is_restored(time, targets := await _inspect(config, nodes, homes)):
-            return False
-        node = await _start(config, nodes, facts, targets)
+    on_node = (await nodes.read(node.name for node in facts.nodes if node.reachable)).job
+    targets = await _inspect(config, nodes, homes)
+    state = rebuild_state(time, on_node, targets)
+    if state is Rebuild.RESTORED and seen_job(facts, JobKind.REBUILD) is None:
+        return False
+    if on_node is not None and state is Rebuild.FILLING:
+        node = on_node.node
     else:
-        node = job.node
-    if (failed := await follow_job(nodes, node, show)) is not None and failed.failure is not None:
-        raise NodeFailedError("the restore", failed.failure)
-    if not is_restored(time, await _inspect(config, nodes, homes)):
-        raise StepFailedError(f"The restore on {node} was interrupted.\n  next: type the same again")
-    return True
+        node = _choose_node(config, facts, targets) if state is Rebuild.UNFILLED else homes[first_mount(config)][0]
+
+    async def start() -> None:
+        await running.works_as(await _start(config, nodes, node, targets))
+
+    def show_everywhere(job: JobOnNode) -> None:
+        show(job)
+        running.show_percent(100 * job.done / max(job.total, 1))
+
+    async def follow() -> None:
+        running.leaves_work = True
+        if (failed := await follow_job(nodes, node, show_everywhere)) is not None and failed.failure is not None:
+            raise NodeFailedError("the restore", failed.failure)
+        if not is_restored(time, await _inspect(config, nodes, homes)):
+            raise StepFailedError(f"The restore on {node} was interrupted.\n  next: type the same again")
+
+    job, resource = site.new_job(JobKind.REBUILD, node), resources_with_mounts(config)[0]
+    async with running_job(site, job, facts, resource) as running:
+        works = {"start_restore": RowWork(node, start), "restore_files": RowWork(node, follow)}
+        await running.follow(REBUILD, state, None, works)
+    return state is not Rebuild.RESTORED
 
 
 async def _inspect(config: Config, nodes: BackupNodes, homes: dict[str, list[str]]) -> list[RestoreTarget]:
@@ -68,8 +97,8 @@ async def _inspect(config: Config, nodes: BackupNodes, homes: dict[str, list[str
     ]
 
 
-async def _start(config: Config, nodes: BackupNodes, facts: ClusterFacts, targets: list[RestoreTarget]) -> str:
-    """Check that the restore may begin, start it, and return the node that restores."""
+def _choose_node(config: Config, facts: ClusterFacts, targets: list[RestoreTarget]) -> str:
+    """Return the node that is to restore. Raises RefusedError unless the restore may begin."""
     time = config.backup.restore
     servers = (
         one for node in facts.nodes for one in node.layers if layer_id(one.name).kind in (*FILE_SERVER_LAYERS, "units")
@@ -83,7 +112,12 @@ async def _start(config: Config, nodes: BackupNodes, facts: ClusterFacts, target
         raise RefusedError(
             Refused("restore-onto-blank", f"restore the backup of {time}", "no node has all file systems", advice)
         )
-    listed = await nodes.list_backups(node)
+    return node
+
+
+async def _start(config: Config, nodes: BackupNodes, node: str, targets: list[RestoreTarget]) -> int:
+    """Start the restore, if the backup fits into the file systems, and return its process on the node."""
+    time, listed = config.backup.restore, await nodes.list_backups(node)
     chosen = next((one for one in listed if one.time == time), None)
     if chosen is None:
         raise ConfigError(
@@ -91,7 +125,7 @@ async def _start(config: Config, nodes: BackupNodes, facts: ClusterFacts, target
         )
     if refused := refuse_unfit_targets(chosen, {one.name: one.total_bytes for one in targets}):
         raise RefusedError(refused)
-    await nodes.start_job(
+    state = await nodes.start_job(
         node,
         "restore",
         backup=listed[chosen],
@@ -106,4 +140,4 @@ async def _start(config: Config, nodes: BackupNodes, facts: ClusterFacts, target
         ctdb_number=config.storage_nodes.index(node) if has_ctdb_identity(config) else None,
         ctdb_name_file=RECORD_PATHS["CTDB_NAME_FILE"],
     )
-    return node
+    return int(state["pid"])

@@ -6,14 +6,13 @@ import secrets
 import shlex
 from collections.abc import Collection, Iterator
 
-import anyio
 from attrs import frozen
 
 from orchestrator.abilities.comparison.parse import parse_node_setup
 from orchestrator.config import Config
 from orchestrator.config.service import full_systemd_unit_name
 from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.node_call import printed_by, run_program
+from orchestrator.node_call import ask_each, printed_by, run_program
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, Transport
@@ -89,9 +88,7 @@ async def compare_served(transport: Transport, config: Config, served: Served) -
         why = f"its answer was not complete within {LIMIT_SECONDS:.0f} s" if answered else str(outcome)
         setups[node] = parse_node_setup(node, sections) if sections.whole else NodeSetup(node, unread=(why,))
 
-    async with anyio.create_task_group() as group:
-        for node in served.nodes:
-            group.start_soon(ask, node)
+    await ask_each(served.nodes, ask)
     model = setups.pop(served.serving or served.nodes[0])
     described = frozenset(name.lower() for name in config.share)
     managed = frozenset(name.lower() for name, share in config.share.items() if share.is_managed)

@@ -6,7 +6,6 @@ import re
 import shlex
 from collections.abc import Mapping
 
-import anyio
 from attrs import evolve
 
 from orchestrator.abilities.preparation.hardware import parse_description
@@ -19,7 +18,7 @@ from orchestrator.layers.profiles import expected_stack
 from orchestrator.layers.setup.parse import missing_programs
 from orchestrator.node import look
 from orchestrator.node.script_runner import LOOK_TIMEOUT_SECONDS
-from orchestrator.node_call import script_output
+from orchestrator.node_call import ask_each, script_output
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
@@ -44,9 +43,7 @@ async def ask_servers(
         if said.whole and head.get("hostname") == node and not (needs_root and "user" in head):
             answers[node] = said
 
-    async with anyio.create_task_group() as group:
-        for node in calls:
-            group.start_soon(ask, node)
+    await ask_each(calls, ask)
     return {node: answers[node] for node in calls if node in answers}
 
 

@@ -20,6 +20,7 @@ from states.abilities.speed.expectation import describe_slow_disks
 from states.abilities.updates.plan import FINISH_INSTALLATION
 from states.model.goal import RunLedger, Step
 from states.model.state_enums import Direction, MetadataState
+from states.rules.jobs import PairChange
 
 REMINDER_SECONDS = 20
 WAYS_ON = {
@@ -45,7 +46,7 @@ async def prepare_servers(
     said: dict[str, str] = {}
     flush_ms: dict[str, float] = {}
     errors: list[OrchestrateError] = []
-    async with hold_lease(remote, holder, watch) as (tenure, facts):
+    async with hold_lease(remote, holder, watch, PairChange.START) as (tenure, facts):
 
         async def send(step: Step) -> None:
             sender, epoch = StepContext(config, facts, ""), tenure.epochs.get(step.node, 0)

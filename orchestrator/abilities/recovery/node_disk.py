@@ -37,7 +37,7 @@ from orchestrator.abilities.recovery.save_request import drbdadm_volume_name, vo
 from orchestrator.config.resource_on_node import VolumePlacement
 from orchestrator.errors import StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import run_program, stream_program
+from orchestrator.node_call import complaint_of, run_program, stream_program
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -189,7 +189,7 @@ class NodeDisk:
             raise CannotInspectError(f"{self.node} has more to say than can be taken: {outcome.detail}")
         if not isinstance(outcome, CommandExited):
             raise StepFailedError(
-                f"{self.node} could not be asked for the files of {self.volume_name}: {describe_outcome(outcome)}"
+                f"{self.node} could not be asked for the files of {self.volume_name}: {complaint_of(outcome)}"
             )
         if outcome.code:
             words = " ".join(decode_and_sanitize(outcome.stderr or outcome.stdout[-500:]).split())
@@ -383,11 +383,6 @@ def _folder_for_large_files() -> str | None:
 def shell_function_argv(call: tuple[str, ...]) -> tuple[str, ...]:
     """Return the command line that calls a function of `files.sh` on a node."""
     return "sh", "-c", f"{SCRIPT}\n{shlex.join(call)}"
-
-
-def describe_outcome(outcome: Outcome | None) -> str:
-    """An outcome in one line, without what it printed."""
-    return str(outcome) if outcome is not None else "no answer"
 
 
 # -- what list_mounted and view print ----------------------------------------------------------------------------------

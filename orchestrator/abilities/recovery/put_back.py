@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import datetime as dt
 import hashlib
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
 from attrs import frozen
 
+from orchestrator.abilities.placing.files import Placement
 from orchestrator.abilities.placing.placer import MountOnNode, Placer, Preview, describe_mount, rights_in
 from orchestrator.abilities.recovery.archive import Archive
 from orchestrator.abilities.recovery.assess import assess_resources
@@ -20,9 +21,13 @@ from orchestrator.abilities.recovery.saved_files import NoSuchFileError, SavedFi
 from orchestrator.abilities.recovery.volume_archives import VolumeArchives
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.run.job import JobSite, running_job
+from states.machines.requests import PUT_BACK
 from states.model.facts import ClusterFacts
 from states.model.goal import RefusalKind, Refused
+from states.model.job import JobKind
 from states.model.remedy import PROGRAM, STATUS, Advice
 from states.model.size_format import format_size
 from states.model.state_enums import Direction, Role
@@ -159,3 +164,19 @@ def refuse_without_room(preview: Preview) -> None:
 
 def _refusal(seen: str, advice: Advice, kind: RefusalKind = RefusalKind.RULE) -> RefusedError:
     return RefusedError(Refused("put-back-has-a-place", "put the files back", seen, advice, kind))
+
+
+Outcomes = list[tuple[PreparedVolume, Sequence[Placement]]]
+
+
+async def put_files_back(site: JobSite, archive: str, volumes: list[PreparedVolume], progress: Progress) -> Outcomes:
+    """Carry out what `prepare` has shown, as a job. Raises RefusedError, LeaseHeldError and StepFailedError."""
+    outcomes: Outcomes = []
+    job = site.new_job(JobKind.PUT_BACK, volumes[0].preview.mount.node, arguments=(archive,))
+    async with running_job(site, job, await look_at_all_nodes(site.remote)) as running:
+        for volume in volumes:
+            running.resource, running.leaves_work, mount = volume.saved.resource, True, volume.preview.mount
+            shown = partial(progress, f"putting files back into {mount.path}")
+            place = partial(volume.placer.place, site.remote.transport, volume.preview, shown)
+            outcomes.append((volume, await running.take(PUT_BACK, mount.node, place)))
+    return outcomes

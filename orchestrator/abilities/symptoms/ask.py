@@ -5,9 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping, Sequence
 
-import anyio
-
-from orchestrator.node_call import script_output
+from orchestrator.node_call import ask_each, script_output
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -31,12 +29,4 @@ async def ask_node(
 
 async def ask_nodes(transport: Transport, calls: Mapping[str, Calls]) -> dict[str, OutputSections]:
     """The same on several nodes at once."""
-    answers = dict.fromkeys(calls, OutputSections())
-
-    async def ask(node: str) -> None:
-        answers[node] = await ask_node(transport, node, calls[node])
-
-    async with anyio.create_task_group() as group:
-        for node in calls:
-            group.start_soon(ask, node)
-    return answers
+    return await ask_each(calls, lambda node: ask_node(transport, node, calls[node]))

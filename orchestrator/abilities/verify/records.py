@@ -3,21 +3,17 @@
 from __future__ import annotations
 
 import json
-import shlex
 from collections.abc import Callable, Iterable
 
-import anyio
 from attrs import asdict, evolve
 
 from orchestrator.errors import StepFailedError
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import call_node
+from orchestrator.node_call import ask_each, script_output
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.text.sanitize import decode_and_sanitize
-from orchestrator.transport import CommandExited
 from states.abilities.verify.record import VerifyRecord, parse_verify_record
 
 SCRIPT = "\n".join((look.SCRIPT, read_scripts("node/lease.sh", "node/records.sh", "abilities/verify/records.sh")))
@@ -57,17 +53,8 @@ async def _run_on_nodes(
     remote: NodeScriptRunner, nodes: Iterable[str], call: tuple[str, ...], effect: CommandEffect
 ) -> dict[str, OutputSections]:
     """The answers of the nodes on which the function came to its end."""
-    answers = {}
-
-    async def run(node: str) -> None:
-        outcome = await call_node(remote.transport, node, f"{SCRIPT}\n{shlex.join(call)}", effect=effect, limit=20.0)
-        sections = (
-            OutputSections.parse(decode_and_sanitize(outcome.stdout)) if isinstance(outcome, CommandExited) else None
-        )
-        if sections is not None and sections.whole:
-            answers[node] = sections
-
-    async with anyio.create_task_group() as group:
-        for node in nodes:
-            group.start_soon(run, node)
-    return answers
+    said = await ask_each(
+        nodes, lambda node: script_output(remote.transport, node, SCRIPT, call, effect=effect, limit=20.0)
+    )
+    answers = {node: OutputSections.parse(text) for node, text in said.items()}
+    return {node: sections for node, sections in answers.items() if sections.whole}

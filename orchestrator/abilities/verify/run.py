@@ -32,6 +32,7 @@ from states.model.goal import Goal, RefusalKind, Refused, RunLedger, Step, Wante
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ReplicationState, Resource, Role
 from states.model.step_kinds import Action
+from states.rules.jobs import PairChange
 from states.rules.node_reachability import refuse_unreachable_node
 from states.watch.resync_progress import ResyncProgress
 
@@ -121,7 +122,7 @@ async def start_online_verify(
 ) -> ResourceOnNode:
     """Start a verify under the lease, and note that on the nodes. Return the side that started it. Raises as
     `run_online_verify` does."""
-    async with hold_lease(remote, holder, watch) as (tenure, facts):
+    async with hold_lease(remote, holder, watch, PairChange.START) as (tenure, facts):
         missing = refuse_unreachable_node(goal, facts, wanted)
         if missing is not None:
             raise RefusedError(evolve(missing, what=f"verify {wanted.name}"))

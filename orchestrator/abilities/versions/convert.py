@@ -9,13 +9,24 @@ from attrs import evolve
 from orchestrator.abilities.versions.files import volume_of_disk
 from orchestrator.abilities.versions.reports import SCRIPT
 from orchestrator.abilities.versions.take import node_shell
+from orchestrator.advice_output import add_current_config_flag
 from orchestrator.config import Config
 from orchestrator.config.validate_versions import versioned_resource
+from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import NodeShell
+from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.rolling_job import NodeWork, Work, WorkOnNode
 from orchestrator.transport import Transport
-from states.abilities.versions.layout import BackingVolume
+from states.abilities.versions.layout import BackingVolume, conversion_order, why_not_convertible
+from states.abilities.versions.problems import CONVERT
+from states.abilities.versions.take import refusal
+from states.health.resync_summary import running_resyncs
 from states.machines.rolling import Rolling
+from states.model.facts import ClusterFacts
+from states.model.remedy import advise_repair
+from states.model.state_enums import Direction
+from states.rules.backup import primary_nodes
 
 VOLUME_LINE = re.compile(r"^ *(\S+)\|(\d+)[.\d]*\|(\d+)[.\d]*\|(\S*)$", re.MULTILINE)
 
@@ -62,3 +73,32 @@ def conversion_work(volume: BackingVolume) -> NodeWork:
     steps: dict[Rolling, Work] = {} if volume.pool else {Rolling.THICK_VOLUME: make_thin}
     steps[Rolling.SMALL_POOL] = extend_pool
     return NodeWork(volume.node, steps, needs_stop=not volume.pool, starts_after_failure=True)
+
+
+async def volumes_to_convert(
+    remote: NodeScriptRunner, facts: ClusterFacts, watch: ProgressListener, *, agreed: bool
+) -> list[BackingVolume]:
+    """Return the volumes to convert, in order. Raises RefusedError or StepFailedError only if the owner has `agreed`.
+    Otherwise an obstacle is a warning, because the pair serves all the same."""
+    config = remote.config
+    primaries = primary_nodes(facts, config.wanted_resource_state(versioned_resource(config)))
+    try:
+        found = [await read_backing_volume(config, remote.transport, node) for node in config.storage_nodes]
+        volumes = conversion_order(found, primaries)
+    except StepFailedError as error:
+        if agreed:
+            raise
+        watch.show_message(f"warning: {error}")
+        return []
+    obstacles = [(one.node, *why) for one in volumes if (why := why_not_convertible(one))]
+    needs_stop = any(not one.pool for one in volumes)  # a pool is extended while its node runs
+    if needs_stop and running_resyncs(config.build_goal(Direction.UP), facts):
+        obstacles.append(("", "a resync is running, so neither node can be stopped", "wait for its end"))
+    if not obstacles:
+        return volumes
+    node, seen, task = obstacles[0]
+    advice = advise_repair(node, task, CONVERT)
+    if agreed:
+        raise RefusedError(refusal("convert the volumes", seen, advice))
+    watch.show_message(add_current_config_flag(f"warning: no versions are taken, because {seen}; {advice}"))
+    return []

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any
 
 import anyio
 
 from orchestrator.abilities.versions import places
-from orchestrator.errors import StepFailedError, failure
-from orchestrator.node_call import ask_each, complaint_of, stream_program
+from orchestrator.errors import failure
+from orchestrator.node_call import complaint_of, stream_program
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize, sanitize_text
 from orchestrator.transport import CommandExited, Transport
@@ -55,23 +55,3 @@ async def run_on_node(
     else:
         seen = complaint_of(output.outcome)
     raise failure(f"{node} could not {what}", seen, "type `orchestrate up`, and then the same again")
-
-
-async def run_on_each(
-    transport: Transport, nodes: Iterable[str], what: str, word: str, **request: Any
-) -> dict[str, Any]:
-    """Run one command on several nodes at once, and return the results by node. If one node fails, the others still
-    finish."""
-    failed: list[StepFailedError] = []
-
-    async def attempt(node: str) -> Any:
-        try:
-            return await run_on_node(transport, node, what, word, **request)
-        except StepFailedError as error:  # the task group would wrap it
-            failed.append(error)
-            return None
-
-    results = await ask_each(nodes, attempt)
-    if failed:
-        raise failed[0]
-    return results

@@ -8,7 +8,7 @@ sweep() { sweep_records; sweep_kernel; } # after `load_now`
 sweep_records() { # our own files
 	lease_now; [ "$lease" = "$lease_was" ] || { lease_was=$lease; told lease "$lease"; }
 	mark_now; [ "$mark" = "$mark_was" ] || { mark_was=$mark; told maintenance "$mark"; }
-	[ ! -r $JOB_FILE ] || { job_now; [ "$job" = "$job_was" ] || { job_was=$job; told job "$job"; }; }
+	[ ! -d $JOB_MARKS_DIR ] || { job_now; [ "$job" = "$job_was" ] || { job_was=$job; told job "$job"; }; }
 	[ ! -d /etc/orchestrate/node ] || { own_now; [ "$own" = "$own_was" ] || { own_was=$own; told on-node "$own"; }; }
 	[ -n "$services$places" ] || return 0
 	fence_now; [ "$fence" = "$fence_was" ] || { fence_was=$fence; told fence "$fence"; }
@@ -61,12 +61,15 @@ lease_now() { # into $lease: HOLDER EPOCH of the acting lease (lease.sh writes i
 	lease="${held:--} ${epoch:-0}"
 }
 
-job_now() { # into $job: the number of the job's record, and the progress while its command gives signs of life
-	local until percent
-	read -r job _ <$JOB_FILE
-	[ -r $JOB_ALIVE_FILE ] && read -r _ _ until percent <$JOB_ALIVE_FILE || return 0
-	case $until in '' | *[!0-9]*) return 0 ;; esac
-	[ "$until" -le "${uptime%.*}" ] || job="$job $percent"
+# A look would make the clients wait longer during the freeze of a version, and that job ends within seconds.
+job_now() { # into $job: the progress and the number of each job whose command gives signs of life
+	local file until progress
+	job=-
+	for file in "$JOB_MARKS_DIR"/*.job; do
+		[ "${file##*/}" != version.job ] && [ -r "$file" ] && read -r _ _ until progress <"$file" || continue
+		case $until in '' | *[!0-9]*) continue ;; esac
+		[ "$until" -le "${uptime%.*}" ] || job="$job $progress"
+	done
 }
 
 mark_now() { # into $mark: the first line of the maintenance mark; "down" if only an `orchestrate down` stands; "" without

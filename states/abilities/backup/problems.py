@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from states.abilities.backup.causes import CACHE, Cause, diagnose
-from states.abilities.backup.record import BackupRecord, Failure, Job, Stage
+from states.abilities.backup.record import BackupRecord, Failure, JobOnNode, Stage
 from states.abilities.backup.schedule import BackupSchedule
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
@@ -73,7 +73,7 @@ def explain_failure(kind: ProblemKind, work: str, failure: Failure, then: tuple[
     return Problem(kind, SUBJECT, f"{work} has failed, because {because}", seen, advice, cause=cause.value)
 
 
-def describe_job(job: Job) -> str:
+def describe_job(job: JobOnNode) -> str:
     """Describe a job's progress, such as "nas02 backs up: 40 % of 2.0 TiB, 3 h left"."""
     share = f": {min(100 * job.done // job.total, 99)} % of {format_size(job.total / 1024)}" if job.total else ""
     left = f", {format_time_left(job.seconds_left)} left" if job.seconds_left else ""
@@ -81,7 +81,7 @@ def describe_job(job: Job) -> str:
 
 
 def backup_problems(
-    schedule: BackupSchedule, record: BackupRecord, job: Job | None, now: float, *, is_watched: bool
+    schedule: BackupSchedule, record: BackupRecord, job: JobOnNode | None, now: float, *, is_watched: bool
 ) -> Iterator[Problem]:
     """Yield the problems with backups, trial restores and an unfinished restore. `job`: one that runs, or else a
     restore that has failed. `is_watched`: a supervisor starts the backups."""
@@ -102,14 +102,14 @@ def backup_problems(
         yield Problem(TRIAL_OLD, SUBJECT, what, describe_job(job) if job else "each trial was interrupted", advice)
 
 
-def _why_overdue(record: BackupRecord, job: Job | None) -> tuple[str, Advice]:
+def _why_overdue(record: BackupRecord, job: JobOnNode | None) -> tuple[str, Advice]:
     if job is not None:
         return describe_job(job), Advice("to follow it", BACK_UP_NOW)
     idle = "none was started, or each was interrupted. A supervisor starts them while files are served, but not in maintenance"
     return "the last attempt has failed" if record.backup_failure else idle, Advice("to back up now", BACK_UP_NOW)
 
 
-def restore_problem(job: Job) -> Problem:
+def restore_problem(job: JobOnNode) -> Problem:
     """Return the problem for a restore that runs or has failed."""
     if job.failure is not None:
         return explain_failure(RESTORE_UNFINISHED, "the restore of the backup", job.failure, UP)

@@ -124,7 +124,7 @@ def newest_record(records: Iterable[BackupRecord], repository: str) -> BackupRec
 
 
 @frozen
-class Job:
+class JobOnNode:
     """The last backup or restore on a node since its boot. `done`, `total`: bytes of its stage. `failure`: of a
     restore."""
 
@@ -139,7 +139,7 @@ class Job:
     failure: Failure | None = None
 
 
-def current_job(jobs: Iterable[Job], record: BackupRecord) -> Job | None:
+def current_job(jobs: Iterable[JobOnNode], record: BackupRecord) -> JobOnNode | None:
     """Return the job that runs, or else a restore that has failed. A node shows its last job until it boots, but a
     later backup proves that the owner has given that restore up."""
     job = max(jobs, key=lambda one: (one.runs, one.began), default=None)
@@ -149,12 +149,14 @@ def current_job(jobs: Iterable[Job], record: BackupRecord) -> Job | None:
     return job if job.failure and not is_given_up else None
 
 
-def parse_job(node: str, text: str, *, runs: bool) -> Job | None:
+def parse_job(node: str, text: str, *, runs: bool) -> JobOnNode | None:
     """Parse the state file of a node's job. Return None if the text cannot be parsed."""
     try:
         found = json.loads(text)
         failure = found["failure"] and Failure.from_json(found["failure"])
         progress = int(found["done"]), int(found["total"]), found["seconds_left"]
-        return Job(node, runs, found["kind"] == "restore", Stage(found["stage"]), found["began"], *progress, failure)
+        return JobOnNode(
+            node, runs, found["kind"] == "restore", Stage(found["stage"]), found["began"], *progress, failure
+        )
     except (ValueError, KeyError, TypeError):
         return None

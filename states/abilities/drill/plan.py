@@ -13,8 +13,10 @@ from states.health.what_if import Forecaster
 from states.machines.addresses import address_holders
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RefusalKind, Refused
+from states.model.job import JobKind
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.planning.next_step_advice import next_step
+from states.rules.jobs import job_to_resume
 from states.rules.supervisor_limits import refuse_node_in_maintenance
 
 CHECK = Advice("to see what each fault would do", orchestrate_command("check"))
@@ -119,3 +121,13 @@ def steps_after_unfinished_drill(goal: Goal, facts: ClusterFacts, plan: DrillPla
 
 def _wait(words: str) -> ManualTask:
     return ManualTask(ManualTaskKind.WAIT, words)
+
+
+def plan_rest_of_drill(goal: Goal, facts: ClusterFacts) -> DrillPlan | None:
+    """Return the plan of a drill that was killed after its crash; None if there is no such drill. Whether a supervisor
+    starts its victim is not known any more."""
+    job = job_to_resume(facts, JobKind.DRILL)
+    if job is None or facts.node(job.node).boot_id == job.boot_id:
+        return None
+    standby = next(name for name in goal.resources[0].nodes if name != job.node)
+    return DrillPlan(job.node, standby, job.boot_id, job.services, 0.0, supervised=False)

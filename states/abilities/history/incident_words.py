@@ -13,9 +13,10 @@ from attrs import frozen
 
 from states.abilities.history.incidents import FLICKER_SECONDS, NOT_SERVED, History, Incident, IncidentKind
 from states.abilities.history.periods import Period, Service
-from states.abilities.history.records import Condition, Deed, DeedKind, alarm_without_age
+from states.abilities.history.records import Condition, Deed, DeedKind, JobEnd, alarm_without_age
 from states.health.data_safety import CopiesState
 from states.health.serving_summary import list_names
+from states.model.job import JobKind
 from states.model.problem import Severity
 
 CAUSE_SECONDS = 3.0
@@ -39,6 +40,13 @@ DEED_WORDS = {
 }
 UNKNOWN_NOW = "Whether clients are served is not known."
 SPLIT = "Each node went on with its own data."
+JOB_END_WORDS = {
+    JobEnd.UNKNOWN: "still runs, or was killed",
+    JobEnd.DONE: "took {span}",
+    JobEnd.FAILED: "failed after {span}",
+    JobEnd.INTERRUPTED: "was interrupted after {span}",
+    JobEnd.LEFT_TO_NODE: "was started on {node}",
+}
 SERIOUS_DEEDS = (DeedKind.FENCE, DeedKind.FENCE_ACK, DeedKind.CONSENT)
 
 
@@ -223,6 +231,13 @@ def summarize_incident(incident: Incident) -> list[str]:
 def describe_drill(deed: Deed) -> str:
     """Return the sentence with the result of a drill."""
     return f"Drill, {deed.about}."
+
+
+def describe_past_job(job: Deed) -> str:
+    """Say in one sentence who has started a job, and how it has ended."""
+    name = next((kind.words for kind in JobKind if kind.value == job.about), f"the job {job.about}")
+    end = JOB_END_WORDS[job.end].format(span=format_span(max(job.until - job.at, 0)), node=job.node)
+    return f"{name[0].upper()}{name[1:]} ({job.by}) {end}."
 
 
 def describe_verify(deed: Deed) -> str:

@@ -126,6 +126,7 @@ class History:
     incidents: tuple[Incident, ...]
     verifies: tuple[Deed, ...]
     drills: tuple[Deed, ...] = ()
+    jobs: tuple[Deed, ...] = ()
 
     def seconds(self, service: Service) -> float:
         """Return the total length of the periods in which clients got this service."""
@@ -148,6 +149,8 @@ def history_from_records(records: Collection[HistoryRecord], since: float, until
     """Build the history from records, which may come in any order. `until`: None for `now`."""
     deeds = sorted({one for one in records if isinstance(one, Deed)}, key=lambda one: (one.at, one.about, one.node))
     drills = [one for one in deeds if one.what is DeedKind.DRILL]
+    begun_before_ended = sorted((one for one in deeds if one.what is DeedKind.JOB), key=lambda job: (job.at, job.until))
+    jobs = {(job.at, job.by, job.about): job for job in begun_before_ended}
     periods = with_drills(with_pauses(periods_from_records(records, now), records), drills)
     troubles = list(_troubles(periods))
     found = _with_deeds(troubles, list(_lone_alarms(periods, troubles)), deeds)
@@ -162,6 +165,7 @@ def history_from_records(records: Collection[HistoryRecord], since: float, until
         tuple(one for one in found if one.end >= since and one.start <= until and not _is_flicker(one)),
         tuple(one for one in deeds if one.what is DeedKind.VERIFY and since <= one.at <= until),
         tuple(one for one in drills if since <= one.at <= until),
+        tuple(job for job in jobs.values() if since <= job.at <= until),
     )
 
 
@@ -232,7 +236,7 @@ def _with_deeds(troubles: list[Incident], alarms: list[Incident], deeds: list[De
     starts, found = [one.start for one in troubles], [*troubles, *alarms]
     owned: dict[int, list[Deed]] = {}
     alone: list[list[Deed]] = []
-    for deed in (one for one in deeds if one.what not in (DeedKind.VERIFY, DeedKind.DRILL)):
+    for deed in (one for one in deeds if one.what not in (DeedKind.VERIFY, DeedKind.DRILL, DeedKind.JOB)):
         place = _trouble_of_deed(troubles, bisect_right(starts, deed.at) - 1, deed)
         if place is None and deed.what in (DeedKind.COMMAND, DeedKind.MAINTENANCE):
             continue

@@ -131,6 +131,17 @@ class DeedKind(Enum):
     MAINTENANCE = "maintenance"  # `about`: the reason, "" at its end
     VERIFY = "verify"  # `about`: the resource; `blocks` differ
     DRILL = "drill"  # `about`: its result in words; `until`: its end, if it has passed
+    JOB = "job"  # `about`: its kind; `until`, `end`: when and how it has ended
+
+
+class JobEnd(Enum):
+    """How a job has ended."""
+
+    UNKNOWN = "unknown"  # it has begun. Its end is a record of its own
+    DONE = "done"
+    FAILED = "failed"
+    INTERRUPTED = "interrupted"
+    LEFT_TO_NODE = "left-to-node"
 
 
 @frozen
@@ -145,6 +156,7 @@ class Deed:
     about: str = ""
     blocks: int = 0
     until: float = 0.0
+    end: JobEnd = JobEnd.UNKNOWN
 
     @property
     def step(self) -> RecordedStep:
@@ -182,7 +194,7 @@ def record_from_json(found: Mapping[str, Any], clean: Callable[[str], str] = str
         "bool": lambda value: _require(value, bool),
         "str": text,
         "tuple[str, ...]": lambda value: tuple(map(text, _require(value, list, tuple)[:MAX_LIST_ITEMS])),
-        **{one.__name__: one for one in (Served, CopiesState, DeedKind, PauseCause)},
+        **{one.__name__: one for one in (Served, CopiesState, DeedKind, PauseCause, JobEnd)},
     }
     try:
         kind: Any = RECORD_TYPES[found["kind"]]

@@ -5,12 +5,17 @@ from unittest import mock
 import anyio
 import pytest
 
-from orchestrator.cli import move_addresses, shares_before_move, up_down
+from orchestrator.abilities.up_down import shares_before_move
+from orchestrator.abilities.up_down.down import why_stop_ends_serving
+from orchestrator.abilities.up_down.invocation import Invocation
+from orchestrator.abilities.up_down.restart import node_stopper
+from orchestrator.cli import move_addresses
 from orchestrator.errors import RefusedError
 from states.health.unserved import refusing_share_problem
 from states.model.address_move import NO_MOVE, AddressMove
 from states.model.state_enums import Layer
 from tests.layers.ctdb.facts_support import TEXT, B, seen
+from tests.support.jobs import invocation_of
 from tests.support.stack_cluster import ONE, OTHER, loaded, with_layer
 
 
@@ -27,16 +32,17 @@ def refuse_on(monkeypatch, *nodes):
 def test_an_update_or_a_restart_leaves_the_node_running_on_which_alone_a_share_opens(config, monkeypatch):
     refuse_on(monkeypatch, OTHER)
     with pytest.raises(RefusedError, match=f"refuses every client on {OTHER}"):
-        anyio.run(up_down.node_stopper(config, None, None).stop, ONE, seen(config))
+        anyio.run(node_stopper(invocation_of(config)).stop, ONE, seen(config))
 
 
 @pytest.mark.parametrize(("emptied", "moved"), [(ONE, NO_MOVE), ("", AddressMove(OTHER, (B,)))], ids=["from", "back"])
 def test_no_address_moves_to_such_a_share(config, monkeypatch, emptied, moved):
     refuse_on(monkeypatch, OTHER)
     facts = seen(config, moved=(moved, moved))
-    monkeypatch.setattr(move_addresses, "connect_and_look_at_nodes", mock.AsyncMock(return_value=facts))
+    monkeypatch.setattr(Invocation, "look", mock.AsyncMock(return_value=facts))
+    monkeypatch.setenv("XDG_STATE_HOME", str(config.path.parent))
     with pytest.raises(RefusedError, match=f"refuses every client on {OTHER}"):
-        move_addresses.move_addresses({}, config, emptied, as_json=False, quiet=True)
+        move_addresses.move_addresses({"log": None}, config, emptied, as_json=False, quiet=True)
 
 
 @pytest.mark.parametrize(
@@ -54,11 +60,13 @@ def test_no_address_moves_to_such_a_share(config, monkeypatch, emptied, moved):
 def test_down_warns_only_if_clients_are_worse_off_afterwards(config, monkeypatch, refusing, without_samba, why):
     refuse_on(monkeypatch, *refusing)
     facts = with_layer(seen(config), "samba", Layer.DOWN, nodes=without_samba)
-    assert up_down._why_stop_ends_serving(config, facts, ONE) == why
+    assert anyio.run(why_stop_ends_serving, invocation_of(config), facts, ONE) == why
 
 
 def test_down_warns_if_the_other_node_gets_no_locks_and_also_if_this_one_gets_none(config, monkeypatch):
     refuse_on(monkeypatch)
     facts = with_layer(seen(config), "dlm", Layer.HUNG, nodes=(OTHER,))
-    assert OTHER in up_down._why_stop_ends_serving(config, facts, ONE)
-    assert ONE in up_down._why_stop_ends_serving(config, with_layer(facts, "samba", Layer.DOWN, nodes=(ONE,)), OTHER)
+    assert OTHER in anyio.run(why_stop_ends_serving, invocation_of(config), facts, ONE)
+    assert ONE in anyio.run(
+        why_stop_ends_serving, invocation_of(config), with_layer(facts, "samba", Layer.DOWN, nodes=(ONE,)), OTHER
+    )

@@ -8,7 +8,8 @@ import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.cli import up_down
+from orchestrator.abilities.up_down.down import why_stop_ends_serving
+from orchestrator.abilities.up_down.restart import node_stopper
 from orchestrator.cli.status import status_to_json
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.errors import RefusedError
@@ -37,6 +38,7 @@ from states.planning.plan import build_plan
 from states.watch.alarm_timing import AlarmTimer, Moment
 from states.watch.supervisor_decision import decide_alarms_and_repair
 from tests.layers.ctdb.facts_support import TEXT, A, B, seen
+from tests.support.jobs import invocation_of
 from tests.support.stack_cluster import ONE, OTHER, goal_of, loaded
 
 TO_ONE, TO_OTHER = CheckRoute(A, "r0", ONE, OTHER, of_ctdb=True), CheckRoute(B, "r0", OTHER, ONE, of_ctdb=True)
@@ -106,8 +108,8 @@ def test_a_warning_stands_and_no_take_over_is_promised_until_the_advised_move_ba
 def test_an_update_does_not_send_the_clients_back_and_down_warns(config):
     facts = seen(config, ((), (A, B)), (TAKEN_AWAY, TAKEN_AWAY))
     with pytest.raises(RefusedError, match="orchestrate move --back"):
-        anyio.run(up_down.node_stopper(config, None, None).stop, OTHER, facts)
-    assert f"did not reach {ONE}" in up_down._why_stop_ends_serving(config, facts, OTHER)
+        anyio.run(node_stopper(invocation_of(config)).stop, OTHER, facts)
+    assert f"did not reach {ONE}" in anyio.run(why_stop_ends_serving, invocation_of(config), facts, OTHER)
 
 
 def test_status_believes_a_closed_port_once_the_supervisor_does(config, monkeypatch):

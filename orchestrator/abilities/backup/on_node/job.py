@@ -119,8 +119,8 @@ def start_job(request: dict[str, Any]) -> dict[str, Any]:
             if time.monotonic() > deadline:
                 raise JobError("start", f"the job has not started within {START_SECONDS} s")
             time.sleep(0.1)  # between two polls
-    state: dict[str, Any] = json.loads((folder / "state").read_text().partition(" ")[2])
-    return state
+    pid, _, state = (folder / "state").read_text().partition(" ")
+    return {**json.loads(state), "pid": int(pid)}
 
 
 def stop_job(request: dict[str, Any]) -> None:

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 
 import anyio
 
-from orchestrator.cli.common import look_at_all_nodes
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import LeaseHeldError
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.poll_interval import POLL_SECONDS, POLLS_PER_ETA
 from orchestrator.run.progress_listener import ProgressListener

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.cli.common import connect_to_nodes
-from orchestrator.config import Config
+from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.errors import RefusedError
 from orchestrator.file_server.shares.trial import find_refusing_shares, serves_shares
 from states.health.unserved import share_that_a_move_breaks
@@ -12,23 +11,24 @@ from states.model.goal import Refused
 from states.model.problem import Problem
 
 
-async def share_broken_by_leaving(config: Config, facts: ClusterFacts, node: str) -> Problem | None:
+async def share_broken_by_leaving(typed: Invocation, facts: ClusterFacts, node: str) -> Problem | None:
     """Return the problem of a share that opens on this serving node but would refuse its clients on the other node, or
     None."""
+    config = typed.config
     if not config.share or node not in config.storage_nodes or not serves_shares(config, facts.node(node)):
         return None
-    found = await _try_shares(config, facts)
+    found = await _try_shares(typed, facts)
     others = (share_that_a_move_breaks(found, one) for one in config.storage_nodes if one != node)
     return next(filter(None, others), None)
 
 
-async def require_shares_to_open_without(config: Config, facts: ClusterFacts, node: str, what: str) -> None:
+async def require_shares_to_open_without(typed: Invocation, facts: ClusterFacts, node: str, what: str) -> None:
     """Raise RefusedError if a share that opens on this node would refuse its clients on the other node. `what`: the
     step that would take this node's clients away."""
-    if worse := await share_broken_by_leaving(config, facts, node):
+    if worse := await share_broken_by_leaving(typed, facts, node):
         raise RefusedError(Refused("layer-failed", what, f"{worse.what}: {worse.evidence}", worse.advice))
 
 
-async def _try_shares(config: Config, facts: ClusterFacts) -> list[Problem]:
-    async with connect_to_nodes(config) as remote:
-        return await find_refusing_shares(config, remote.transport, facts)
+async def _try_shares(typed: Invocation, facts: ClusterFacts) -> list[Problem]:
+    async with typed.connect() as remote:
+        return await find_refusing_shares(typed.config, remote.transport, facts)

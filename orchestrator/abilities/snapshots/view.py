@@ -1,4 +1,4 @@
-"""A consistent read-only view of a resource's file systems on one node, for a backup. The script on the nodes is `backup.sh`.
+"""A consistent read-only view of a resource's file systems on one node, for a backup. The script on the nodes is `view.sh`.
 
 The lease is held only until the snapshot exists, so a take-over or a `move` does not wait for a backup.
 """
@@ -7,15 +7,13 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from functools import partial
 
 import anyio
 from attrs import define, evolve, frozen
 
-from orchestrator.abilities.recovery.freeze import FREEZE_SECONDS, WHEN_LESS_BUSY, while_frozen
-from orchestrator.abilities.recovery.freeze import SCRIPT as FREEZE_SCRIPT
 from orchestrator.abilities.recovery.node_disk import SCRIPT as FILES_SCRIPT
 from orchestrator.abilities.recovery.node_disk import (
     CannotInspectError,
@@ -24,60 +22,37 @@ from orchestrator.abilities.recovery.node_disk import (
     parse_mount_list,
 )
 from orchestrator.abilities.recovery.save_request import volume_numbers
+from orchestrator.abilities.snapshots.freeze import FREEZE_SECONDS, WHEN_LESS_BUSY, while_frozen
+from orchestrator.abilities.snapshots.freeze import SCRIPT as FREEZE_SCRIPT
 from orchestrator.errors import LeaseHeldError, OrchestrateError, RefusedError, StepFailedError, failure
 from orchestrator.node import look
 from orchestrator.node.lease import is_holder_dead
+from orchestrator.node.look_at_all import look_again
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import NodeShell, ask_each, call_node, complaint_of, run_program, stream_program
+from orchestrator.node_call import NodeShell, call_node, run_program
 from orchestrator.remote_command import CommandEffect
+from orchestrator.run.job import RunningJob
 from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
+from orchestrator.tasks import background_tasks
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
-from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Refused, WantedResource
+from states.model.facts import ClusterFacts
+from states.model.goal import Refused
 from states.model.size_format import format_size
 from states.model.state_enums import Direction
 from states.rules.backup import node_for_backup, primary_nodes, refuse_backup, stayed_in_sync
 from states.rules.node_reachability import refuse_unreachable_node
 
-SCRIPT = f"{FILES_SCRIPT}\n{FREEZE_SCRIPT}\n{read_scripts('abilities/recovery/backup.sh')}"
-FIND_ABANDONED = f"{look.SCRIPT}\n{read_scripts('abilities/recovery/look_backup.sh')}"
+SCRIPT = f"{FILES_SCRIPT}\n{FREEZE_SCRIPT}\n{read_scripts('abilities/snapshots/view.sh')}"
+FIND_ABANDONED = f"{look.SCRIPT}\n{read_scripts('abilities/snapshots/look.sh')}"
 PATIENCE_SECONDS, RENEW_SECONDS = 30, 5.0
 """A node removes a backup that was not renewed for the first; it is renewed after the second."""
-COMMAND_TIMEOUT_SECONDS = 30 * 86400.0
 FULL_POOL_PERCENT = 98
 SNAPSHOT_SUFFIX = "_orchestrate_backup"
 VOLUME_LINE = re.compile(r"\s*(\S+) +(\S+) +(\d+) +(\d+) +(?:thin +(?P<pool>\S+))?")
 FOLDER = "/run/orchestrate/backup"
-RUN_IN_FOLDER = 'cd "$1" || exit; export ORCHESTRATE_BACKUP="$1"; shift; exec "$@"'
-
-
-@frozen
-class BackupRequest:
-    """A request to run a command on a snapshot of a resource. `node`: where the snapshot is taken; "" for the node that
-    suits best. `size`: bytes of each snapshot; None: as much as is free and can be of use. `freeze_seconds`: for which
-    clients may wait."""
-
-    resource: str
-    command: tuple[str, ...]
-    node: str = ""
-    size: int | None = None
-    freeze_seconds: int = 10
-
-
-@frozen
-class BackupOutcome:
-    """The result of a command that has run on a snapshot. `code`, `complaint`: the command's exit code, and the end of
-    its stderr. `frozen_seconds`: None if nothing was mounted. `used_percent`: of the fullest snapshot; None if one has
-    overflowed."""
-
-    node: str
-    code: int
-    complaint: str
-    frozen_seconds: float | None
-    used_percent: float | None
 
 
 @define
@@ -127,11 +102,11 @@ class BackupNode:
 
     @property
     def shell(self) -> NodeShell:
-        """A shell on the node with the functions of `backup.sh`."""
+        """A shell on the node with the functions of `view.sh`."""
         return NodeShell(self.remote.transport, self.node, self._script())
 
     async def call(self, what: str, *call: str, stdin: bytes | None = None) -> str:
-        """Call a function of `backup.sh` on the node, and return its output. See NodeShell."""
+        """Call a function of `view.sh` on the node, and return its output. See NodeShell."""
         return await self.shell.call(what, *call, stdin=stdin)
 
     async def leave_to(self, pid: int) -> None:
@@ -215,14 +190,12 @@ async def _guarded_nodes(
     nodes = {name: BackupNode(remote, name, resource, holder) for name in remote.config.storage_nodes}
     errors: list[Exception] = []
     try:
-        async with anyio.create_task_group() as group:
+        async with background_tasks() as group:
             for node in nodes.values():
                 group.start_soon(node.renew_forever)
-            try:
-                yield nodes
-            except (OrchestrateError, OSError) as error:  # the group would wrap it
-                errors.append(error)
-            group.cancel_scope.cancel()
+            yield nodes
+    except (OrchestrateError, OSError) as error:
+        errors.append(error)
     finally:
         for node in nodes.values():
             try:
@@ -244,22 +217,21 @@ async def remove_backup(remote: NodeScriptRunner, resource: str, holder: str, wa
 
 @asynccontextmanager
 async def consistent_view(
-    remote: NodeScriptRunner,
+    running: RunningJob,
     resource: str,
-    holder: str,
-    watch: ProgressListener,
     *,
-    node: str = "",
     size: int | None = None,
     freeze_seconds: int | None = None,
 ) -> AsyncIterator[ConsistentView]:
     """Take a snapshot of a resource, and yield its file systems, mounted read-only, for the length of the block. The
-    arguments are those of BackupRequest. `freeze_seconds` is None for a command without --freeze. Raises RefusedError,
+    job's node takes it. `size`: bytes of each snapshot; None: as much as is free and can be of use. `freeze_seconds`:
+    for which clients may wait; None for a command without --freeze. Raises RefusedError,
     LeaseHeldError and StepFailedError."""
+    remote, holder, watch = running.site.remote, running.site.holder, running.site.watch
     wanted = remote.config.wanted_resource_state(resource)
     async with _guarded_nodes(remote, resource, holder, watch) as nodes:
-        async with hold_lease(remote, holder, watch) as (_, facts):
-            chosen = nodes[_choose_node(remote, facts, wanted, node)]
+        async with hold_lease(remote, holder, watch, running.job) as (_, facts):
+            chosen = nodes[choose_node(remote, facts, resource, running.job.node)]
             for one in (one for one in nodes.values() if facts.node(one.node).reachable):
                 await one.begin()
             disks, words = await _plan_snapshots(chosen, size)
@@ -289,40 +261,6 @@ def _freeze_limit_and_advice(typed: int | None) -> tuple[int, str]:
     return typed, f"type the same again, or with --freeze {2 * typed}"
 
 
-async def look_again(remote: NodeScriptRunner, facts: ClusterFacts) -> ClusterFacts:
-    """Look again at the nodes that have answered before, and return the new facts."""
-
-    async def look_at(name: str) -> NodeFacts:
-        return (await remote.look_at_node(name)).facts if facts.node(name).reachable else facts.node(name)
-
-    return ClusterFacts(tuple((await ask_each((one.name for one in facts.nodes), look_at)).values()))
-
-
-async def run_backup(
-    remote: NodeScriptRunner,
-    request: BackupRequest,
-    holder: str,
-    watch: ProgressListener,
-    write: Callable[[bytes], Awaitable[None]],
-) -> BackupOutcome:
-    """Take a snapshot, run the request's command in it, and remove the snapshot. `write` gets the command's stdout.
-    Raises RefusedError, LeaseHeldError, StepFailedError, and what `write` does."""
-    async with consistent_view(
-        remote,
-        request.resource,
-        holder,
-        watch,
-        node=request.node,
-        size=request.size,
-        freeze_seconds=request.freeze_seconds,
-    ) as view:
-        waited = "" if view.frozen_seconds is None else f" Clients waited for at most {view.frozen_seconds:.1f} s."
-        watch.show_message(f"The snapshot is in {view.folder} on {view.node}.{waited}")
-        ended = await _run_command(remote, view, request.command, write)
-        used = await view.used_percent()
-    return BackupOutcome(view.node, ended.code, decode_and_sanitize(ended.stderr), view.frozen_seconds, used)
-
-
 @asynccontextmanager
 async def _explaining_a_full_pool(chosen: BackupNode, disks: list[SnapshotDisk]) -> AsyncIterator[None]:
     """Explain a failure in the block if a full thin pool has caused it. The node ends a backup by itself before a thin
@@ -337,8 +275,9 @@ async def _explaining_a_full_pool(chosen: BackupNode, disks: list[SnapshotDisk])
         raise
 
 
-def _choose_node(remote: NodeScriptRunner, facts: ClusterFacts, wanted: WantedResource, named: str) -> str:
+def choose_node(remote: NodeScriptRunner, facts: ClusterFacts, resource: str, named: str = "") -> str:
     """Choose the node that takes the snapshot. Raises RefusedError if that node's copy is unfit for a backup."""
+    wanted = remote.config.wanted_resource_state(resource)
     node = named or node_for_backup(facts, wanted)
     if (refused := refuse_backup(facts, wanted, node)) is None:
         return node
@@ -431,21 +370,6 @@ async def _mount_snapshots(
     words = (word for folder, where in views.items() for word in (where, folder if len(views) > 1 else ""))
     await chosen.call("mount the snapshot", "alone", "show", *words)
     return {folder: f"{FOLDER}/{chosen.resource}{f'/{folder}' if len(views) > 1 else ''}" for folder in views}
-
-
-async def _run_command(
-    remote: NodeScriptRunner, view: ConsistentView, command: tuple[str, ...], write: Callable[[bytes], Awaitable[None]]
-) -> CommandExited:
-    argv = ("sh", "-c", RUN_IN_FOLDER, "orchestrate backup", view.folder, *command)
-    async with stream_program(
-        remote.transport, view.node, argv, CommandEffect.IDEMPOTENT, COMMAND_TIMEOUT_SECONDS
-    ) as output:
-        async for piece in output:
-            await write(piece)
-    if not isinstance(output.outcome, CommandExited):
-        seen = complaint_of(output.outcome)
-        raise failure(f"The command on {view.node} did not come to its end", seen, "type the same again")
-    return output.outcome
 
 
 def _fullest_percent(said: str, snapshots: int) -> float | None:

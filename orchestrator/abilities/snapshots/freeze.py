@@ -8,7 +8,7 @@ from orchestrator.errors import failure
 from orchestrator.node_call import NodeShell
 from orchestrator.text.read_shell_scripts import read_scripts
 
-SCRIPT = read_scripts("abilities/recovery/freeze.sh")
+SCRIPT = read_scripts("abilities/snapshots/freeze.sh")
 FREEZE_SECONDS = 20
 """The limit for a command that has no option for it. Well below the minute after which Windows gives a server up."""
 WHEN_LESS_BUSY = "type the same again when the nodes are less busy"

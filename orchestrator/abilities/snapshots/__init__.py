@@ -1,0 +1,1 @@
+"""Freezing, and snapshots of frozen file systems, for versions and backups."""

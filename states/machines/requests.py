@@ -1,0 +1,31 @@
+"""Single steps that a person asks for, and that no plan has."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from states.model.state_enums import TransitionTrigger
+from states.model.state_table import OnNodes, Row
+from states.model.step_definition import job_step
+
+
+class Request(Enum):
+    """Whether a request was carried out."""
+
+    ASKED = "Asked"
+    DONE = "Done"
+
+
+def _row(name: str, because: str, rules: tuple[str, ...] = (), doing: str = "") -> Row:
+    kind, event = job_step(name, rules=rules), name.replace("-", "_")
+    return Row(
+        event, Request.ASKED, Request.DONE, TransitionTrigger.US, kind, OnNodes.ONE, because=because, doing=doing
+    )
+
+
+DELETE_VERSIONS = _row("delete-versions", "the owner has given them up")
+RESUME_WRITES = _row("resume-writes", "the owner has agreed to lose the oldest versions")
+PUT_BACK = _row("put-back", "a recovery has saved these files", ("write-where-primary",), "getting the files")
+COMPARE_FILES = _row("compare-files", "the owner has to see what each side of a split brain has")
+JOIN_DOMAIN = _row("join-domain", "cluster.toml names a domain")
+TABLE = (DELETE_VERSIONS, RESUME_WRITES, PUT_BACK, COMPARE_FILES, JOIN_DOMAIN)
