@@ -28,6 +28,7 @@ NODE_PARTS: dict[str, tuple[NodePart, ...]] = {
     ),
     "shares": (
         P("SHARES_CONF", "/etc/samba/orchestrate.conf", "the shares, which smb.conf includes"),
+        P("MODULES_CONF", "/etc/samba/orchestrate.modules.conf", "with ctdb: the module that each share needs for common locks"),
         P("PRIVATE_FOLDER_PROGRAM", "/etc/samba/orchestrate-private-folder", "makes a user's own folder"),
         P("SMBD_DROP_IN", "/etc/systemd/system/smbd.service.d/orchestrate.conf", "settings of smbd's unit"),
         P("ANNOUNCE_UNIT", "orchestrate-announce", "shows the pair in the clients' lists of servers"),

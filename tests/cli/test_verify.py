@@ -13,11 +13,11 @@ from click.testing import CliRunner
 from fixtures.situations import NAMES, WANTED, pair
 from orchestrator.abilities.recovery.archive import SaveFailedError
 from orchestrator.abilities.recovery.extents import Extents
+from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.abilities.verify.look import VerifyLogResult, kib_left_to_verify, parse_verify_result
 from orchestrator.abilities.verify.run import VerifyOutcome
 from orchestrator.cli.verify import format_verify_result, verify, verify_result_to_json
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
-from orchestrator.run.journal import Journal
 from states.abilities.verify.rules import why_repair_cannot_run
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, DrbdGeneration
@@ -198,14 +198,14 @@ def test_an_interrupted_repair_saves_the_blocks_before_they_are_overwritten(
     async def looks(_: Config) -> ClusterFacts:
         return seen[-1]
 
-    def goes(_: Config, goal: Goal, *__: object) -> None:
+    def goes(_: Invocation, goal: Goal) -> None:
         done.append(goal.direction.value)
         seen.append(pair() if goal.direction is Direction.UP else lost)
 
-    async def compares(_: Config, resource: str, journal: Journal, __: object) -> VerifyOutcome:
+    async def compares(_: Config, resource: str, invocation: Invocation) -> VerifyOutcome:
         assert worst_pair(seen[-1], WANTED, RunLedger()).is_connected, "refused: verify-at-rest"
         differ = Direction.UP.value not in done
-        journal.write(
+        invocation.journal.write(
             {"kind": "verified", "resource": resource, "node": BAD, "finished": True, "blocks": int(differ), "runs": []}
         )
         return VerifyOutcome("r0", BAD, VerifyLogResult(True, int(differ), ((7, 1),) * differ), 4, 1.0)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import re
+import shlex
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -50,8 +51,8 @@ def offer_new_samba(pair):
 def assert_colleague_cannot_disturb(pair):
     """The colleague's machine has an empty journal."""
     colleague = "XDG_STATE_HOME=$PWD/colleague; orchestrate"
-    job = json.loads(type_here(pair, f"{colleague} status --json").out)["job"]
-    assert (job["kind"], job["runs"], job["stage"]) == ("update", True, "installing")
+    (job,) = json.loads(type_here(pair, f"{colleague} status --json").out)["jobs"]
+    assert (job["kind"], job["runs"], job["stage"]) == ("update", True, "install_updates")
     status, up = (type_here(pair, f"{colleague} {command}") for command in ("status", "up"))
     print(status.out, up.err)
     assert ("is installing its updates" in status.out, up.code) == (True, 75)
@@ -87,3 +88,47 @@ def update_while_a_client_writes(pair):
     assert raised == {N1: "", N2: ""}
     again = type_here(pair, "orchestrate update")
     assert (again.code, again.out) == (0, f"{N1} has no updates.\n{N2} has no updates.\n")
+
+
+def follow_advice_until_none_is_left(pair):
+    """Returns what `status` has advised, in its order."""
+    advised = []
+
+    def follow():
+        advice = json.loads(type_here(pair, "orchestrate status --json").out)["advice"]
+        if advice is None:
+            return True
+        task = advice["task"] or {}
+        advised.append((task.get("kind"), " ".join(advice["argv"] or ())))
+        print(advice)
+        if task.get("kind") in ("switch-on", "make-reachable"):
+            pair.lab.power_on(task["node"])
+        elif not task:
+            print(type_here(pair, shlex.join(advice["argv"]), timeout=1500))
+        return False
+
+    until(follow, "nothing is left to do")
+    return advised
+
+
+def cut_the_power_of_the_other_node_during_an_update(pair):
+    version = offer_new_samba(pair)
+    pair.lab.run(CLIENT, "mkdir -p /mnt/month /month && mount --bind /mnt/month /month", timeout=300, check=True)
+    pair.both(f"echo '{HOLD_APT}' >/etc/apt/apt.conf.d/hold && sync")
+    writer = Writer(pair, "/month")
+    writer.start()
+    with ThreadPoolExecutor() as threads:
+        typed = threads.submit(type_here, pair, "orchestrate update", timeout=1500)
+        until(lambda: typed.done() or any(pair.both("ls /run | grep -x waiting").values()), "apt has begun")
+        waiting = pair.both("ls /run | grep -x waiting")
+        serving, updated = sorted(waiting, key=waiting.get)
+        pair.sh(serving, ": >/var/go-on && sync")
+        pair.lab.power_off(serving)
+        pair.sh(updated, ": >/var/go-on")
+        said = typed.result()
+    print(said.err)
+    assert said.code == 6, said
+    print(follow_advice_until_none_is_left(pair), f"the client's longest pause: {writer.longest_pause():.1f} s")
+    writer.assert_nothing_is_lost(next(node for node in (N1, N2) if pair.sh(node, "findmnt -n /srv/files")))
+    assert type_here(pair, "orchestrate update", timeout=1500).code == 0
+    assert all(version in one for one in pair.both("smbd --version").values())

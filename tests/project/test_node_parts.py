@@ -14,7 +14,7 @@ ELSEWHERE = ("/etc/sudoers.d/", "/etc/orchestrate/cluster", "/etc/orchestrate/sh
 def is_listed(name):
     name = name.rstrip("./").removeprefix("/etc/systemd/system/").removesuffix(".service")
     places = [place.removeprefix("/etc/systemd/system/") for place in PLACES.values()]
-    return any(f"{name}/".startswith(f"{place}/") or place.startswith(f"{name}/") for place in places)
+    return any(f"{name}/".startswith(f"{place}/") or place.startswith((f"{name}/", f"{name}.")) for place in places)
 
 
 def test_every_path_and_unit_of_ours_that_the_code_names_is_in_the_list():

@@ -26,6 +26,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from tests.recovery.huge_file_support import LAST, SIZE, nodes_with_huge_file
 from tests.recovery.put_back_support import NEEDS_ROOT, InProcess, shell
 from tests.recovery.victim_saver_support import Hears, place_of
+from tests.support.jobs import UnrecordedJob, site_of
 from tests.support.stack_cluster import ONE, OTHER, SERVICE, facts_of, loaded
 from tests.support.two_nodes import SURVIVOR, VICTIM
 
@@ -60,6 +61,11 @@ class Pair:
         monkeypatch.setattr(command, "read_config", lambda _: self.config)
         monkeypatch.setattr(command, "connect_to_nodes", connect)
         monkeypatch.setattr(command, "look_at_all_nodes", look)
+        monkeypatch.setattr(
+            command, "carry_out_job", lambda _, __, job: anyio.run(job, site_of(self.config, InProcess()))
+        )
+        monkeypatch.setattr(put_back, "look_at_all_nodes", look)
+        monkeypatch.setattr(put_back, "running_job", UnrecordedJob)
         monkeypatch.setattr(NodeDisk, "list_mounts", list_mounts)
         monkeypatch.setattr(put_back, "describe_mount", describe_mount)
 

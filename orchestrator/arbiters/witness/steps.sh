@@ -31,12 +31,12 @@ open_round() { # RESOURCES WAIT: no name is ever used twice, so a round that the
 # -- after installation/steps.sh -----------------------------------------------------------------------------------------
 
 start_guard() { # OWNER DIGEST
-	note owner "$1" && note guarded none && unpack_over && enable_unit $GUARD_UNIT && rm -f "$ON_NODE/guard.py" && note guarded "$2"
+	note owner "$1" && note guarded none && unpack_over && enable_unit "$GUARD_UNIT" && rm -f "$ON_NODE/guard.py" && note guarded "$2"
 }
 
 enrol() { # OWNER DIGEST: the witness has got this node's key. The upload has the login, and the witness's host key
 	local said fault=''
-	note owner "$1" && note enrolled none && unpack_over && rm -f "$REFUSED_FILE" && enable_unit $WITNESS_UNIT || return
+	note owner "$1" && note enrolled none && unpack_over && rm -f "$REFUSED_FILE" && enable_unit "$WITNESS_UNIT" || return
 	said=$(/usr/local/sbin/orchestrate-fence --try-witness 2>&1) && { note enrolled "$2"; return; }
 	read -r fault _ <"$LAST_TRY_FILE"
 	printf 'this node cannot use the witness: %s. ' "$said"
@@ -49,7 +49,7 @@ enrol() { # OWNER DIGEST: the witness has got this node's key. The upload has th
 }
 
 remove_witness() { # A ticket must not outlast the round that it counts with. A witness that is away keeps two useless lines
-	remove_unit $WITNESS_UNIT && remove_unit $GUARD_UNIT || return
+	remove_unit "$WITNESS_UNIT" && remove_unit "$GUARD_UNIT" || return
 	[ ! -r "$WITNESS_LOGIN" ] || timeout -k 1 15 ssh -n -F "$WITNESS_LOGIN" witness forget || :
 	rm -f "$TICKET_FILE".* "$ROUND_FILE" "$LAST_TRY_FILE" "$GUARD_FILE" "$NOT_REAL_TIME_FILE" "$FORCING_OUT_FILE"
 	rm -f "$REFUSED_FILE" "$WITNESS_LOGIN" "$ON_NODE/witness_hosts" "$ON_NODE/witness_lines" "$ON_NODE/guard.py" "$ON_NODE/guard.json"
