@@ -32,8 +32,7 @@ async def run_on_node(
     """Run the command `word` of `on_node.py` on a node, and return its result. Raises StepFailedError, which says that
     the node could not `what`. `reword` gets the node's error."""
     argv = *places.ON_NODE, word, json.dumps(request)
-    only_reads = word == "history" or request.get("writes") is False
-    effect = CommandEffect.READ if only_reads else CommandEffect.IDEMPOTENT
+    effect = CommandEffect.READ if word == "history" else CommandEffect.IDEMPOTENT  # a comparison notes its version
     last: dict[str, Any] = {}
     rest = b""
     with anyio.move_on_after(SILENCE_SECONDS) as silence:
