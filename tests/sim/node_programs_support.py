@@ -21,6 +21,7 @@ from orchestrator.config import validate_versions
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
+from orchestrator.file_server.samba import share_lines, vfs_modules
 from orchestrator.node_call import NodeShell, call_node, output_of
 from states.abilities.backup.record import BackupRecord, GoodBackup
 from states.abilities.backup.restore import StoredBackup
@@ -132,6 +133,8 @@ class NodePrograms:
                 (view.ConsistentView, "folder", "/run"),
                 (validate_versions, "_served_resources", lambda _: ["r0"]),
                 (history, "load", lambda path: common.load(path)),  # noqa: PLW0108 - the terminal replaces it
+                (share_lines, "stopping_lines", lambda _: ()),
+                (vfs_modules, "shadow_copy_lines", lambda *_: ()),
                 (start, "_config_files", lambda _: {}),
                 (BackupNodes, "call", method(self.backup_program)),
                 (BackupNodes, "read", method(self.known_backups)),
