@@ -10,6 +10,7 @@ from states.abilities.recovery.steps import DISCARD
 from states.model.consent import NOTHING_CHANGED
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Step
+from states.model.job import ROLLING_KINDS
 from states.model.layer_names import plain_name
 from states.model.step_kinds import Action
 
@@ -50,7 +51,9 @@ def refuse_node_in_maintenance(facts: ClusterFacts, nodes: tuple[str, ...]) -> F
     named."""
     for node in (facts.node(name) for name in nodes):
         if node.maintenance == TAKEN_DOWN:
-            return f"DRBD on {node.name} was stopped with `orchestrate down`", "to start it again: orchestrate up"
+            jobs = [one.job for one in node.jobs if one.job is not None and one.job.kind in ROLLING_KINDS]
+            why = f"for {jobs[0].kind.words}" if jobs and jobs[0].node == node.name else "with `orchestrate down`"
+            return f"DRBD on {node.name} was stopped {why}", "to start it again: orchestrate up"
         if node.maintenance:
             return (
                 f"{node.name} is in maintenance: {node.maintenance}",

@@ -56,6 +56,7 @@ def assert_colleague_cannot_disturb(pair):
     status, up = (type_here(pair, f"{colleague} {command}") for command in ("status", "up"))
     print(status.out, up.err)
     assert ("is installing its updates" in status.out, up.code) == (True, 75)
+    assert "orchestrate down" not in status.out
     assert pair.sh(job["node"], "grep -c ro: /proc/drbd") == "0"
 
 

@@ -1,6 +1,7 @@
 """What hangs is not asked again, what takes long is said, and what was interrupted is told once."""
 
 import subprocess
+from types import SimpleNamespace
 
 import anyio
 import pytest
@@ -30,7 +31,7 @@ def torn(*nodes):
     return facts
 
 
-def test_no_file_is_read_where_the_stack_hangs(monkeypatch):
+def test_no_file_is_read_where_the_stack_hangs(tmp_path, monkeypatch):
     async def nobody(*_):
         raise AssertionError("the node was asked for its files")
 
@@ -43,6 +44,8 @@ def test_no_file_is_read_where_the_stack_hangs(monkeypatch):
 
     monkeypatch.setattr(recover, "approximate_file_report", nobody)
     monkeypatch.setattr(recover, "connect_to_nodes", lambda *_, **__: Reached())
+    monkeypatch.setattr(recover, "journal_path", lambda _: tmp_path / "journal")
+    monkeypatch.setattr(recover, "JobSite", lambda *_: SimpleNamespace(carry_out=lambda *given: given[-1]()))
     facts = torn(NAMES[1])
     found = assess_split_brain(GOAL, facts, "r0")
     assert found.split
@@ -53,7 +56,7 @@ def test_no_file_is_read_where_the_stack_hangs(monkeypatch):
     reports = anyio.run(files, facts)
     (why,) = reports[found.token].unmapped
     assert why == f"the mount of opt hangs on {NAMES[1]}. Which files differ can be seen after a power cycle"
-    with pytest.raises(ExceptionGroup):  # else it is asked
+    with pytest.raises(AssertionError, match="was asked"):
         anyio.run(files, torn())
 
 

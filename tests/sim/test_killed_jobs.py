@@ -25,7 +25,10 @@ def test_another_machine_finishes_a_killed_job_or_cleans_up(tmp_path, layout, jo
             said = await pair.type(*about.words, code=None)
         assert step < len(begun) <= about.steps, said
         await sleep(ALIVE_SECONDS + BOOT_SECONDS)
-        left = (await pair.status())["jobs"]
+        left = (await pair.status()).get("jobs")
+        if after and begun[-1] == "store_files":  # the node needs the command no more
+            assert (left, about.is_done(pair, programs)) == (None, True)
+            return
         assert (left[0]["kind"], any(one["runs"] for one in left)) == (job, False)
         assert "was interrupted" in (await pair.type("status", code=None)).out
         await pair.type(*left[0]["finish"][1:], *["--yes"] * ("--yes" in about.words))

@@ -79,11 +79,13 @@ async def _boots_another_kernel(remote: NodeScriptRunner, node: str) -> bool:
 async def _call_with_progress(
     remote: NodeScriptRunner, node: str, call: tuple[str, ...], show: ShowPercent, guard: str = ""
 ) -> Outcome:
+    prefix = "pm" if call[0] == "install_updates" else "dl"  # an installation begins with a download of nothing
+
     async def follow() -> None:
         while True:
             await anyio.sleep(PROGRESS_SECONDS)  # apt writes its progress to a file, which announces nothing
             line = output_of(await call_node(remote.transport, node, SCRIPT, ("update_progress",))) or ""
-            if found := re.match(r"\w+:.+?:(\d+(?:\.\d+)?):", line):
+            if found := re.match(rf"{prefix}status:.+?:(\d+(?:\.\d+)?):", line):
                 show(float(found[1]))
 
     async with anyio.create_task_group() as group:
