@@ -10,11 +10,11 @@ from enum import Enum
 from functools import cache
 from typing import Any
 
-from states.machines.all_tables import MACHINES
+from states.machines.all_tables import JOBS, MACHINES
 from states.model.state_enums import Direction, TransitionTrigger
 from states.model.state_table import Row
 
-NEVER_SHOWN = ("alone", "rolling")
+NEVER_SHOWN = ("alone", "request", *JOBS)
 """No part of the page's picture is in one of their states."""
 
 

@@ -57,7 +57,7 @@ def assert_colleague_cannot_disturb(pair):
     print(status.out, up.err)
     assert ("is installing its updates" in status.out, up.code) == (True, 75)
     assert "orchestrate down" not in status.out
-    assert pair.sh(job["node"], "grep -c ro: /proc/drbd") == "0"
+    assert pair.sh(job["node"], "grep -c ro: /proc/drbd").strip() == "0"
 
 
 def update_while_a_client_writes(pair):

@@ -42,7 +42,7 @@ copy_program() { # OWNER DIGEST. `can_import` reads $folder
 	END
 	chmod 755 $PROGRAMS/orchestrate.new && env sync -f $PROGRAMS && mv $PROGRAMS/orchestrate.new $PROGRAMS/orchestrate || return
 	sync $PROGRAMS
-	[ -e /usr/bin/orchestrate ] || [ -e $PROGRAM_LINK ] || ln -sf $PROGRAMS/orchestrate $PROGRAM_LINK || return
+	[ -e /usr/bin/orchestrate ] || [ -e "$PROGRAM_LINK" ] || ln -sf $PROGRAMS/orchestrate "$PROGRAM_LINK" || return
 	remove_versions "$folder"
 	if [ ! -s $ON_NODE/key ] || [ ! -s $ON_NODE/key.pub ]; then
 		rm -f $ON_NODE/key $ON_NODE/key.pub
@@ -143,8 +143,8 @@ run_supervisor() { # OWNER DIGEST NODE...: it has to be able to log in to these
 	rm -rf $ON_NODE/files
 	now
 	mkdir -p "$RUN" && printf '%s - {"complete": false, "failures": []}\n' "${uptime%.*}" >$REHEARSAL_FILE # these settings are untried
-	unpack_over && { [ ! -e $ON_NODE/versions.json ] || enable_unit $VERSIONS_UNIT; } || return
-	enable_unit $SUPERVISOR_UNIT && note settings "$settings"
+	unpack_over && { [ ! -e $ON_NODE/versions.json ] || enable_unit "$VERSIONS_UNIT"; } || return
+	enable_unit "$SUPERVISOR_UNIT" && note settings "$settings"
 }
 
 enable_unit() { # UNIT: and start it anew
@@ -168,15 +168,15 @@ remove_guard_of_versions() {
 		echo 'it still has versions, which would fill their pool without a guard. To delete them: orchestrate versions delete --all'
 		return 1
 	done
-	remove_unit $VERSIONS_UNIT && $PROGRAMS/orchestrate --module orchestrator.abilities.versions.on_node let_writes_go_on &&
+	remove_unit "$VERSIONS_UNIT" && $PROGRAMS/orchestrate --module orchestrator.abilities.versions.on_node let_writes_go_on &&
 		rm -rf $ON_NODE/versions.json "$LAST_DIR/version" "$STATE/versions-lost" "$RUN/versions"
 }
 
 remove_supervisor() { # its journal stays
 	remove_guard_of_versions || return
-	remove_unit $SUPERVISOR_UNIT && remove_unit $STEPS_UNIT || return
+	remove_unit "$SUPERVISOR_UNIT" && remove_unit "$STEPS_UNIT" || return
 	[ ! -r $ON_NODE/user ] || authorize "$(cat $ON_NODE/user)" '' || return
-	[ "$(readlink $PROGRAM_LINK)" != $PROGRAMS/orchestrate ] || rm $PROGRAM_LINK
+	[ "$(readlink "$PROGRAM_LINK")" != $PROGRAMS/orchestrate ] || rm "$PROGRAM_LINK"
 	rm -rf $PROGRAMS/orchestrate $SENT_ALARMS_FILE $TICKET_FILE.* $REHEARSAL_FILE $REHEARSAL_WANTED_FILE $RESERVE_DIR $SERVED_WITH_DIR
 	remove_versions ''
 	rmdir $PROGRAMS 2>/dev/null # it stays while a version still runs
@@ -187,11 +187,11 @@ remove_supervisor() { # its journal stays
 # -- the hand-over -------------------------------------------------------------------------------------------------------
 
 install_hand_over() { # OWNER DIGEST
-	note owner "$1" && note armed none && unpack_over && enable_unit $HAND_OVER_UNIT && note armed "$2"
+	note owner "$1" && note armed none && unpack_over && enable_unit "$HAND_OVER_UNIT" && note armed "$2"
 }
 
 remove_hand_over() {
-	rm -f $LOGINS_DROP_IN
-	rmdir ${LOGINS_DROP_IN%/*} 2>/dev/null # it stays if it has other files
-	remove_unit $HAND_OVER_UNIT && rm -rf $ON_NODE
+	rm -f "$LOGINS_DROP_IN"
+	rmdir "${LOGINS_DROP_IN%/*}" 2>/dev/null # it stays if it has other files
+	remove_unit "$HAND_OVER_UNIT" && rm -rf $ON_NODE
 }
