@@ -50,6 +50,7 @@ STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["addresses"]}  # tests/laye
 RULES_NEVER_REFUSED |= {"addresses-to-a-server"}
 STEPS_NEVER_PLANNED |= {row.step for name in (*JOBS, "request") for row in MACHINES[name] if row.step}  # tests/jobs
 RULES_NEVER_REFUSED |= {rule.name for rule in jobs.RULES}
+ROWS_NEVER_TAKEN |= {row.event for name in JOBS for row in MACHINES[name] if row.step is None}
 VERDICTS_NEVER_MET = {HandshakeVerdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it
 FROM_EVERYWHERE = {(way, state) for way in Direction for state in Resource}
 

@@ -222,7 +222,8 @@ def test_it_fails_if_the_node_does_not_come_back(tmp_path):
         (1, 2.0, f"move files --to {ONE}"),
         (2, 0.0, f"switch {ONE} on"),
         (3, 0.0, f"move files --to {ONE}"),
-        (4, 0.0, "next: nothing"),
+        (4, 0.0, f"move files --to {ONE}"),
+        (5, 0.0, "next: nothing"),
     ],
 )
 def test_ctrl_c_says_how_the_pair_is_and_what_to_type(tmp_path, monkeypatch, stage, seconds, advised):
