@@ -175,5 +175,9 @@ def _terminate_as_interrupt() -> Iterator[None]:
     before = signal.signal(signal.SIGTERM, interrupt)
     try:
         yield
+    except BaseExceptionGroup as errors:  # if SIGINT is ignored, as in the background, the event loop has no handler
+        if errors.subgroup(KeyboardInterrupt) is None:
+            raise
+        raise KeyboardInterrupt from errors
     finally:
         signal.signal(signal.SIGTERM, before)

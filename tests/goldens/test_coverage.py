@@ -50,7 +50,6 @@ STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["addresses"]}  # tests/laye
 RULES_NEVER_REFUSED |= {"addresses-to-a-server"}
 STEPS_NEVER_PLANNED |= {row.step for name in (*JOBS, "request") for row in MACHINES[name] if row.step}  # tests/jobs
 RULES_NEVER_REFUSED |= {rule.name for rule in jobs.RULES}
-ROWS_NEVER_TAKEN |= {row.event for name in JOBS for row in MACHINES[name] if row.step is None}
 VERDICTS_NEVER_MET = {HandshakeVerdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it
 FROM_EVERYWHERE = {(way, state) for way in Direction for state in Resource}
 
@@ -107,7 +106,9 @@ def test_every_row_of_the_smaller_tables_is_in_a_plan() -> None:
     items = [item for each in ALL for item in planned(each).items]
     taken = {item.step.row for item in items if item.step}
     awaited = {item.waiting.event for item in items if item.waiting}
-    rows = [row for name in MACHINES.keys() - {"resource", "recovery", "layer", "node"} for row in MACHINES[name]]
+    rows = [
+        row for name in MACHINES.keys() - {"resource", "recovery", "layer", "node", *JOBS} for row in MACHINES[name]
+    ]
     left = (row for row in rows if row not in taken and row.event not in awaited)
     assert [row.event for row in left if row.step not in STEPS_NEVER_PLANNED] == []
 

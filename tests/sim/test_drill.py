@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import signal
 from contextlib import contextmanager
 from functools import partial
 
@@ -268,3 +269,16 @@ def test_a_record_is_read_as_it_was_written_and_a_damaged_one_is_left_out():
         assert parse_node_records(f"drill {format_drill_record(one)}\n").drill == one
     for line in ("drill", "drill 1 exploded a b 1.0", "drill 1 passed a b nan", f"drill {10**20} passed a b 1.0"):
         assert parse_node_records(f"{line}\n").drill is None
+
+
+def test_sigterm_ends_it_like_ctrl_c_also_where_sigint_is_ignored():
+    async def terminated():
+        async with anyio.create_task_group():
+            signal.raise_signal(signal.SIGTERM)
+
+    before = signal.signal(signal.SIGINT, signal.SIG_IGN)
+    try:
+        with pytest.raises(KeyboardInterrupt), command._terminate_as_interrupt():
+            anyio.run(terminated)
+    finally:
+        signal.signal(signal.SIGINT, before)
