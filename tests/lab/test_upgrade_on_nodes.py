@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 RELEASE = "ea0f659c"
 RIGHTS = f"cd /srv/files/{SHARE} && stat -c '%u %g %a' old old/name && getfattr -d -m 'acl|ACL' old old/name"
 DAEMONS = "systemctl show -p InvocationID smbd nfs-server ctdb dlm corosync"
+NEW_CACHE_LIMIT = "grep -qx watch_locks /etc/orchestrate/limit-gfs2-cache && systemctl is-active orchestrate-gfs2-cache"
 PROCESS = "systemctl show -p MainPID notes"
 
 
@@ -62,5 +63,7 @@ def test_a_file_server_keeps_its_daemons_and_its_user(tmp_path, layout):
         assert pair.up("--json", timeout=900).json()["steps_sent"] > 0
         assert wait_until(pair.ready, 300, 3), pair.run("status").out
         assert pair.both(DAEMONS) == daemons
+        if pair.sh(N1, "findmnt -nt gfs2"):
+            assert {said.strip() for said in pair.both(NEW_CACHE_LIMIT).values()} == {"active"}
         assert pair.sh(pair.serving(), RIGHTS) == rights
         assert "blocks available" in pair.sh(N1, f"{SMBCLIENT}/{SHARE} -c 'put /etc/hostname old/name; ls'")
