@@ -22,7 +22,7 @@ def test_init_up_and_user_add_make_a_share_that_outlasts_a_power_cut(tmp_path, m
         (mount,) = json.loads(type_and_succeed(pair, "orchestrate speed --json"))["mounts"]
         flush_seconds = [disk["flush_seconds"] / disk["flushes"] for disk in mount["small"]["disks"]]
         assert [seconds > 0.0015 for seconds in flush_seconds] == [True, True], "the office's disks take 2 ms at least"
-        assert_few_flushes(pair, per_small_file=22, per_mib=100)
+        assert_few_flushes(pair, per_small_file=22, per_mib=12)
         writer = Writer(pair, "/mnt")
         writer.start()
         version = overwrite_and_delete_after_a_version(pair)
