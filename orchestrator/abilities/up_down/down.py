@@ -60,6 +60,6 @@ async def _look_after_freeze(typed: Invocation) -> ClusterFacts:
     leave as Outdated, so DRBD on its peer waits for the handler."""
     async with typed.connect() as remote:
         deadline = anyio.current_time() + HANDLER_SECONDS
-        while _is_frozen(facts := await look_at_all_nodes(remote)) and anyio.current_time() < deadline:  # noqa: ASYNC110
+        while _is_frozen(facts := await look_at_all_nodes(remote)) and anyio.current_time() < deadline:  # noqa: ASYNC110 - no event comes
             await anyio.sleep(POLL_SECONDS)
         return facts
