@@ -71,6 +71,8 @@ NODE_PARTS: dict[str, tuple[NodePart, ...]] = {
     ),
     "`[versions]`": (
         P("VERSIONS_UNIT", "orchestrate-versions", "the guard, which takes, mounts and deletes versions"),
+        P("AUDIT_FOLDER", "/var/log/orchestrate-audit", "who has changed, moved or deleted which file. Only root can read it"),
+        P("FREE_ROOM_PROGRAM", "/usr/local/lib/orchestrate-free-room", "tells SMB clients the room that is left before writes are stopped"),
     ),
     "a job, while it runs": (
         P("BACKUP_UNIT", "orchestrate-KIND-TIME", "a backup or its restore. It has no file"),

@@ -56,6 +56,8 @@ RECORD_PATHS = {
     "RECOVERED_DIR": f"{STATE}/recovered",  # /RESOURCE: the same afterwards, for people
     "PAUSED_DIR": f"{STATE}/paused",  # /RESOURCE: Pacemaker's name for it; until it is resumed
     "VERIFIED_DIR": f"{STATE}/verified",  # /RESOURCE: start and result of the last verify
+    # the server room
+    "CLOCK_DOUBTED_FILE": f"{RUN}/clock-doubted",  # empty; while the clocks are wrong or disagree
     # backups
     "LAST_DIR": f"{STATE}/last",  # /WORK: the seconds since the epoch at which that routine work last succeeded
     "BACKUPS_FILE": f"{STATE}/backups",  # JSON with the last backup, the last trial restore, and their failures
