@@ -29,6 +29,8 @@ class JobKind(Enum):
     REBUILD = "rebuild", "the rebuild from a backup", "up"
     VERSION = "version", "the job that takes a version", "versions take"
     RESTORE = "restore", "the restore from a version", "versions restore"
+    UNDO_DAMAGE = "undo-damage", "the restore after ransomware", "ransomware restore"
+    BACKUP_RESTORE = "backup-restore", "the restore from a backup", "backups restore"
     PUT_BACK = "put-back", "the job that puts saved files back", "splitbrain put-back"
 
     def __new__(cls, value: str, words: str = "", command: str = "") -> JobKind:
