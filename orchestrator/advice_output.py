@@ -40,6 +40,8 @@ COMMANDS_WITH_CONFIG = (
     "user",
     "group",
     "domain",
+    "audit",
+    "ransomware",
 )
 """Commands that are about the cluster of one file."""
 COMMANDS_THAT_CONFIRM = ("fence", "fence-ack")

@@ -36,6 +36,7 @@ COMMANDS_BY_JOB = {
         "user": ("orchestrator.cli.users", "Add, list and remove the users of the shares, and set their passwords."),
         "group": ("orchestrator.cli.users", "Add, list and remove groups of users."),
         "versions": ("orchestrator.cli.versions", "Take, list and restore previous versions of the shares."),
+        "audit": ("orchestrator.cli.audit", "Tell who has changed, moved or deleted a file. Changes nothing."),
         "history": (
             "orchestrator.cli.history",
             "Tell the incidents of the last days, or write a report. Changes nothing.",
@@ -63,6 +64,10 @@ COMMANDS_BY_JOB = {
         "splitbrain": (
             "orchestrator.cli.splitbrain",
             "Show or restore what was saved before a split brain was repaired.",
+        ),
+        "ransomware": (
+            "orchestrator.cli.ransomware",
+            "Show what ransomware has damaged, restore it, or end the alarm.",
         ),
         "journal": ("orchestrator.cli.journal", "Show what was done from this machine, and with what result."),
         "support-bundle": (

@@ -1,0 +1,1 @@
+"""Who is connected, which files they have open, and how a file is freed."""
