@@ -21,7 +21,7 @@ from orchestrator.drbd.look import (
 )
 from orchestrator.drbd.other_resources import resources_not_in_config
 from orchestrator.file_server.samba.parse import count_smb_sessions
-from orchestrator.layers.fencing.parse import parse_fencing_records
+from orchestrator.layers.fencing.parse import parse_fencing_records, parse_last_fence
 from orchestrator.layers.firewall import FIREWALL
 from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import read_stack_layer_facts
@@ -93,6 +93,7 @@ def node_facts_from_sections(
         **_parse_recovery_records(sections.get("recovery") or ""),
         **installed,
         fencing=parse_fencing_records(sections.get("fencing") or ""),
+        last_fence=parse_last_fence(sections.get("last-fence") or ""),
         records=parse_node_records(sections.get("kept")),
         maintenance=(sections.get("maintenance") or "").strip(),
         lease_holder=_current_lease_holder(

@@ -108,6 +108,7 @@ def colour_of_state(state: Enum) -> str:
 
 
 INDENT = " " * 4
+FENCE_SHOWN_SECONDS = 86400
 WIDE_TERMINAL_COLUMNS = 90
 """Columns of a terminal in which a resource's row has room for blanks around its words."""
 PROXY_FAILURE = re.compile(r"""proxy command (?:'.*?'|".*?") ended with \d+: (.+?) \((?:[^()]|\([^()]*\))*\)(?=;|$)""")
@@ -158,6 +159,7 @@ def print_cluster_state(
     answer = health.serving
     brief = brief and stack is not None and answer.answer is ServingState.YES
     print_wrapped(out, answer.summary, "bold" if answer.answer is ServingState.YES else "bold red")
+    _print_fences(facts, out)
     _print_jobs(facts, out)
     rooms = list(file_system_rooms(goal, facts))
     _print_room((one for one in rooms if one.room.is_low), out)
@@ -203,6 +205,15 @@ def _print_supervisor(config: Config, watching: SupervisorStatus, out: Console) 
         print_wrapped(out, watching.sentence, "yellow" if watching.same_file is False else "")
     if watching.same_file and not config.supervise.tells_somebody:
         print_wrapped(out, NOBODY_IS_TOLD, "yellow")
+
+
+def _print_fences(facts: ClusterFacts, out: Console) -> None:
+    """Print each node's last fence while its victim is off. If the victim had power, also print it for a day."""
+    for node in facts.nodes:
+        if (fence := node.last_fence) is None:
+            continue
+        if fence.victim in node.off or (fence.had_power and node.uptime - fence.uptime < FENCE_SHOWN_SECONDS):
+            print_wrapped(out, fence.describe(node.name), "yellow")
 
 
 def _print_jobs(facts: ClusterFacts, out: Console) -> None:

@@ -179,7 +179,11 @@ def advice_for_pending_fence(goal: Goal, facts: ClusterFacts, waiting: str, vict
             "switch, firewall, replication_address)"
         )
         return Advice(command=STATUS, first=ManualTask(ManualTaskKind.REPAIR_NETWORK, words))
-    spare = min(reversed(nodes), key=lambda one: sum(side.disk is DiskState.UP_TO_DATE for _, side in one.sides)).name
+    # with equal disks, a node that asks for a fence is kept before one that does not
+    spare = min(
+        reversed(nodes),
+        key=lambda one: (sum(side.disk is DiskState.UP_TO_DATE for _, side in one.sides), bool(one.fencing)),
+    ).name
     words = (
         "both nodes answer and are connected again, but the cluster's locks still wait. If they still wait in a "
         f"minute, cut the power of {spare}. A reboot would take minutes"

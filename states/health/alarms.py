@@ -68,6 +68,7 @@ from states.model.service_checks import PartlyServingLayer, failed_check_advice
 from states.model.state_enums import ConnectionState, DiskState, Layer, Resource, Role
 from states.planning.frozen_io_advice import advice_while_io_frozen
 from states.planning.next_step_advice import next_step
+from states.planning.running_fence import advice_while_fence_runs
 from states.rules.node_reachability import evidence_node_is_running, how_to_fence_node, task_for_silent_node
 
 S, L = Resource, Layer
@@ -133,7 +134,10 @@ def cluster_alarms(
         *address_alarms(facts, kept),
         *full_file_system_alarms(goal, facts, off),
     )
-    return _add_next_step_advice(tuple({one.key: one for one in found}.values()), run)
+    alarms = tuple({one.key: one for one in found}.values())
+    if (wait := advice_while_fence_runs(goal, facts)) is not None:
+        alarms = tuple(evolve(one, advice=wait) if one.is_outage or one.kind.take_over_ends else one for one in alarms)
+    return _add_next_step_advice(alarms, run)
 
 
 def _add_next_step_advice(alarms: tuple[Problem, ...], run: RunState) -> tuple[Problem, ...]:
@@ -164,6 +168,7 @@ def _advise_switching_on(goal: Goal, node: str) -> Advice:
 
 def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node: NodeFacts) -> Iterator[Problem]:
     name, words = node.name, goal.arbiter.words
+    why = " ".join(filter(None, (facts.describe_fence_of(name), node.why)))
     goes_on = "the others continue" if len(facts.nodes) > 2 else "the other node continues"
     if node.reachable:
         for one in node.fencing:
@@ -179,7 +184,7 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
             NODE_OFF,
             name,
             f"{name} {facts.describe_off()}, and {goes_on} without it",
-            node.why,
+            why,
             _advise_switching_on(goal, name),
         )
     elif name in nodes_cut_off(facts):
@@ -208,7 +213,7 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
             NODE_UNREACHABLE,
             name,
             f"{name} {facts.describe_silence(name)}, and {goes_on} without it",
-            node.why,
+            why,
             Advice(first=task_for_silent_node(facts, name)),
         )
     else:

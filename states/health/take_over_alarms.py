@@ -13,13 +13,8 @@ from states.model.goal import Goal
 from states.model.problem import Problem, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import DiskState
+from states.planning.running_fence import cluster_fences_by_itself
 from states.rules.node_reachability import evidence_node_is_running
-
-
-def cluster_fences_by_itself(goal: Goal) -> bool:
-    """Whether both nodes serve and fencing is automatic. The lock manager then switches a lost node off, often before a
-    supervisor misses that node."""
-    return goal.stack is not None and not goal.stack.profile.fails_over and goal.arbiter.is_automatic
 
 
 def lost_node_and_successor(goal: Goal, facts: ClusterFacts) -> tuple[str, str] | None:
@@ -42,6 +37,15 @@ def lost_node_and_successor(goal: Goal, facts: ClusterFacts) -> tuple[str, str] 
         or not (served_last or goal.arbiter.would_grant(node))
     )
     return None if needs_person else (lost[0], left[0])
+
+
+def take_over_to_promise(goal: Goal, facts: ClusterFacts) -> tuple[str, str] | None:
+    """As `lost_node_and_successor`, but None unless each disk of the successor was seen to have good data."""
+    if (nodes := lost_node_and_successor(goal, facts)) is None:
+        return None
+    sides = (facts.node(nodes[1]).side(one.name) for one in goal.resources if nodes[1] in one.nodes)
+    good = (DiskState.UP_TO_DATE, DiskState.CONSISTENT)
+    return nodes if all(side.disk in good or has_served_alone(side) for side in sides) else None
 
 
 def soften_alarms_during_take_over(alarms: tuple[Problem, ...], lost: str, left: str) -> tuple[Problem, ...]:

@@ -21,6 +21,7 @@ from states.model.fullness import Fullness
 from states.model.job import JobRecord
 from states.model.layer_id import layer_id
 from states.model.mount_point import MountPointFiles
+from states.model.past_fence import PastFence
 from states.model.program_version import ProgramVersion
 from states.model.remedy import Advice
 from states.model.resource_on_node import ResourceOnNode, Settings
@@ -206,6 +207,7 @@ class NodeFacts:
     off_since: float = 0.0  # with a service: its uptime when it learnt that the other node is off; 0 if it has not
     next_version: str = ""  # of the module that it would load now; read only while 8.4 runs and DRBD 9 is wanted
     jobs: tuple[JobRecord, ...] = ()
+    last_fence: PastFence | None = None  # since its boot
 
     @property
     def reachable(self) -> bool:
@@ -301,6 +303,12 @@ class ClusterFacts:
         return frozenset(
             name for name in self.nodes_fenced if not self.node(name).inconclusive and not self.sign_of_life(name)
         )
+
+    def describe_fence_of(self, name: str) -> str:
+        """Return the sentences that say which node has switched this one off, and why; "" if none has that on
+        record."""
+        found = ((node.name, node.last_fence) for node in self.nodes if node.reachable and name in node.off)
+        return next((fence.describe(by) for by, fence in found if fence is not None and fence.victim == name), "")
 
     def sign_of_life(self, name: str) -> str:
         """Return the evidence that a node runs although it could not be looked at; "" if there is none."""

@@ -24,6 +24,7 @@ from states.planning.lost_node_advice import advice_for_lost_node
 from states.planning.plan import PlanItem, build_plan
 from states.planning.plan_summary import describe_plan_purpose
 from states.planning.reboot_advice import advice_if_only_a_reboot_helps
+from states.planning.running_fence import advice_while_fence_runs
 from states.planning.stack_layers import REMEDY_BY_LAYER_STATE
 from states.rules.config_safety_rules import is_only_watched
 from states.rules.found_disk_rules import why_node_cannot_mount
@@ -41,6 +42,8 @@ SPLIT_BRAIN_CAUSES = frozenset({Cause.SPLIT_BRAIN, Cause.SPLIT_BRAIN_HISTORY})
 def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) -> Advice | None:
     """What to do next; None if everything runs. `goal`: that of a plain `up`."""
     ledger = ledger or RunLedger()
+    if (wait := advice_while_fence_runs(goal, facts)) is not None:
+        return wait
     unserved = failed_check_advice(facts)
     if unserved is not None and advice_if_only_a_reboot_helps(goal, facts) is None:  # else the hang is the cause
         return unserved

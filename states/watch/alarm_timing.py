@@ -11,9 +11,8 @@ from states.health.assessment import Assessment
 from states.health.problem_kinds import FROZEN, NODE_SLOW, NOT_SERVED, SUSPECT, UNSEEN
 from states.health.room import is_still_nearly_full
 from states.health.take_over_alarms import (
-    cluster_fences_by_itself,
-    lost_node_and_successor,
     soften_alarms_during_take_over,
+    take_over_to_promise,
 )
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import current_uuids_differ
@@ -22,6 +21,7 @@ from states.model.goal import RunLedger
 from states.model.problem import Problem
 from states.model.state_enums import Node, Role
 from states.planning.late_disk import may_disk_be_late
+from states.planning.running_fence import cluster_fences_by_itself
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.planned_reboot import (
     SETTLE_SECONDS,
@@ -165,7 +165,7 @@ class AlarmTimer:
         """Soften the alarms while a lost node is being replaced automatically. Once the take-over stops or is overdue,
         a person is needed, and the alarms stay unchanged."""
         goal, facts, decision = moment.health.goal, moment.health.facts, moment.decision
-        if (nodes := lost_node_and_successor(goal, facts)) is None:
+        if (nodes := take_over_to_promise(goal, facts)) is None:
             if all(node.reachable for node in facts.nodes):
                 self._take_over_deadline = None
             return alarms
@@ -186,7 +186,7 @@ def soften_for_onlooker(
     its take-over that a supervisor gives it."""
     goal = snapshot.goal
     repairs = goal.on_nodes and all(policies.of_resource(one.name) == REPAIR for one in goal.resources)
-    nodes = lost_node_and_successor(goal, snapshot.facts)
+    nodes = take_over_to_promise(goal, snapshot.facts)
     if nodes is None or not (cluster_fences_by_itself(goal) or (repairs and not snapshot.maintenance)):
         return alarms
     has_just_gone = any(

@@ -11,13 +11,14 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from attrs import evolve
 
-from states.abilities.history.records import WRITES_WAITED, Condition, Pause, PauseCause, Served
+from states.abilities.history.records import WRITES_WAITED, Condition, Deed, DeedKind, Pause, PauseCause, Served
 from states.diagnosis.causes import has_lost_disk
 from states.health.data_safety import CopiesState
 from states.health.serving_summary import ServingState, list_names
 from states.machines.addresses import address_holders
 from states.model.problem import Severity
 from states.model.state_enums import Role
+from states.planning.running_fence import cluster_fences_by_itself
 from states.rules.node_reachability import evidence_node_is_running
 from states.watch.cluster_snapshot import ClusterSnapshot, UnseenChange
 from states.watch.unserved_addresses import unserved_addresses
@@ -133,6 +134,21 @@ def pauses_of(snapshot: ClusterSnapshot, link_timeout: float, *, now: float, ste
             began, ended = (now - (steady - node.seen_at) - (node.ended - uptime) for uptime in node.freeze_uptimes)
             key = f"{node.boot_id} froze {node.freeze_uptimes[0]}"
             yield Pause(began - link_timeout, ended, node.name, PauseCause.FREEZE, WRITES_WAITED, key)
+
+
+def fences_of(snapshot: ClusterSnapshot, *, now: float, steady: float) -> Iterator[Deed | Pause]:
+    """Yield the last fence of each node, and where both nodes serve, the time for which that node waited for it. The
+    arguments are those of `pauses_of`."""
+    for node in snapshot.facts.nodes:
+        if (fence := node.last_fence) is None or not node.fresh:
+            continue
+        booted, key = now - (steady - node.seen_at) - node.ended, f"{node.boot_id} fenced {fence.uptime}"
+        words = fence.describe(node.name, dated=False)
+        yield Deed(booted + fence.uptime, DeedKind.NODE_FENCE, node.name, fence.victim, words, key=key)
+        if fence.waiting_since and cluster_fences_by_itself(snapshot.goal):
+            why = f"{node.name} waited until {fence.victim} was off."
+            began, ended = booted + fence.waiting_since, booted + fence.uptime
+            yield Pause(began, ended, node.name, PauseCause.FENCE, why, f"{key} waited")
 
 
 def is_same_condition(one: Condition, other: Condition) -> bool:

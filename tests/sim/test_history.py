@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import asynccontextmanager
 from functools import partial
 from unittest import mock
 
@@ -15,9 +14,7 @@ from fixtures.sim.drbd.kernel import Written
 from fixtures.sim.layers.service.health_checks import Clients
 from fixtures.sim.layers.service.serving import UNITS, service_config, with_fencing
 from fixtures.sim.layers.stage import WHERE, play
-from fixtures.sim.recording import Recording
 from fixtures.sim.seeds import NAMES
-from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
 from orchestrator.abilities.history.file import read_history
 from orchestrator.abilities.history.on_nodes import FOLDER
@@ -31,7 +28,7 @@ from orchestrator.supervisor.lead import LeadWaiter
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker
 from orchestrator.supervisor.observe.observer import CALM_SECONDS, CALM_SNAPSHOT_SECONDS, Observer
 from orchestrator.supervisor.supervisor import Supervisor
-from states.abilities.history.incident_words import describe_cause, incident_events, summarize_incident
+from states.abilities.history.incident_words import describe_cause, incident_events
 from states.abilities.history.incidents import IncidentKind, history_from_records
 from states.abilities.history.periods import start_of_open_outage
 from states.abilities.history.records import WRITES_WAITED, Condition, Served, SignOfLife
@@ -40,37 +37,11 @@ from states.model.state_enums import Direction, Layer
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS
 from states.watch.alarm_timing import OUTAGE_SECONDS
 from states.watch.cluster_condition import condition_of, when_condition_began
+from tests.sim.history_support import incidents, recording, words
 from tests.sim.service_support import served
 
 ONE, OTHER = NAMES
 TOLERANCE_SECONDS = 2.0
-
-
-@asynccontextmanager
-async def recording(scene, folder, host="admin1", seen_as_standby=(), seconds=20):
-    """A supervisor on this host, which has watched for a while."""
-    folder.mkdir(exist_ok=True)
-    watchman = Watchman(scene, folder, f"{host}:1:0")
-    scene.world.goals[watchman.name] = scene.world.config.build_goal(Direction.UP, degraded=True)  # for the judges
-    found = Recording(watchman, host, mock.Mock())
-    found.recent.add_records(seen_as_standby, scene.world.now())
-    watchman.more = (found,)
-    async with anyio.create_task_group() as group:
-        group.start_soon(watchman.run)
-        await sleep(seconds)
-        yield found
-        watchman.scope.cancel()
-    scene.operator.dead |= {watchman.name}
-    assert watchman.said == []
-    assert found.log.warning.mock_calls == []
-
-
-def incidents(scene, found):
-    return found.recent.history(scene.world.now()).incidents
-
-
-def words(incident):
-    return " ".join((describe_cause(incident), *summarize_incident(incident)))
 
 
 async def measure(scene, works):

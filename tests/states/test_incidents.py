@@ -115,7 +115,7 @@ def test_a_node_that_is_shut_out_does_not_prolong_the_outage():
 def test_a_lost_node_that_is_found_serving_had_an_outage_while_its_writes_waited():
     history = told(*watch("x", NOW, (0, WELL), (100, LOST), (102, LOST | {"waited_until": 105.0}), (400, WELL)))
     assert (outages(history), history.seconds(Service.UNKNOWN)) == ([(100, 105)], 295)
-    assert words(history.incidents[0]).startswith("a was lost. Clients were not served for 5 s.")
+    assert words(history.incidents[0]).startswith("a was lost. Clients were not served for at least 5 s.")
 
 
 def test_a_supervisor_that_died_with_its_node_dates_the_outage():
@@ -387,3 +387,23 @@ def test_a_wait_that_an_earlier_release_recorded_only_in_words_is_known_as_one()
     stored = {"kind": "condition", "at": 1, "watch": "w", "number": 1, "served": "no"}
     assert record_from_json(stored | {"why": "Writes waited until DRBD gave up its silent peer."}).writes_waited
     assert not record_from_json(stored | {"why": "smbd does not run."}).writes_waited
+
+
+def test_the_node_that_fenced_is_not_called_lost_and_its_fence_is_told_once():
+    records = watch("b", 1020, (0, WELL), (1000, LOST), on_node=True)  # the victim's supervisor has missed a
+    records += watch("a", NOW, (1040, WELL))
+    records += [Deed(at, DeedKind.NODE_FENCE, "a", "b", "a switched b off.", key="one") for at in (1021.0, 1023.0)]
+    (incident,) = told(*records).incidents
+    assert describe_cause(incident) == "b was lost."
+    assert [one.at for one in incident_events(incident) if one.words == "a switched b off."] == [1021]
+
+
+def test_an_outage_beside_a_time_without_a_supervisor_has_lasted_at_least_so_long():
+    history = told(*watch("a", 1000, (0, WELL), ended=True), *watch("b", NOW, (1222, STOPPED), (1450, WELL)))
+    assert "Clients were not served for at least 3 min 48 s." in words(history.incidents[0])
+    assert summarize_history(history).startswith("1 outage of at least 3 min 48 s.")
+
+
+def test_the_wait_for_a_fence_is_an_outage_even_if_the_supervisor_saw_none():
+    waited = Pause(1000.0, 1123.0, "a", PauseCause.FENCE, "a waited until b was off.", "one")
+    assert outages(told(*watch("admin1", NOW, (0, WELL)), waited)) == [(1000, 1123)]

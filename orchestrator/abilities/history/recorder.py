@@ -48,7 +48,7 @@ from states.abilities.history.records import (
 from states.abilities.repair.plan import REPAIR
 from states.model.state_enums import Role
 from states.model.step_kinds import Action
-from states.watch.cluster_condition import pauses_of
+from states.watch.cluster_condition import fences_of, pauses_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 SIGN_SECONDS = 20.0
@@ -93,7 +93,7 @@ class HistoryRecorder:
     _signed: float = -math.inf
     _own_node: str = ""
     _unwritable: bool = False
-    _pause_keys: set[str] = field(factory=set)
+    _recorded_keys: set[str] = field(factory=set)
     _repair_ended: anyio.Event = field(factory=anyio.Event)
     _first_snapshot: anyio.Event = field(factory=anyio.Event)
     _copies: dict[str, NodeCopy] = field(init=False)
@@ -133,13 +133,14 @@ class HistoryRecorder:
         self._record(tracker.new_conditions(snapshot, now))
         if before is None or before.facts is not snapshot.facts or before.stalls != snapshot.stalls:
             wait = link_timeout_seconds(self.config)
-            self._record_pauses(pauses_of(snapshot, wait, now=now, steady=anyio.current_time()))
+            self._record_once(pauses_of(snapshot, wait, now=now, steady=anyio.current_time()))
+            self._record_once(fences_of(snapshot, now=now, steady=anyio.current_time()))
         self._first_snapshot.set()
 
-    def _record_pauses(self, pauses: Iterable[Pause]) -> None:
-        new = [one for one in pauses if one.key not in self._pause_keys]
-        self._pause_keys |= {one.key for one in new}
-        known = {one.key for one in self.recent.records if isinstance(one, Pause)} if new else set()
+    def _record_once(self, found: Iterable[Pause | Deed]) -> None:
+        new = [one for one in found if one.key not in self._recorded_keys]
+        self._recorded_keys |= {one.key for one in new}
+        known = {one.key for one in self.recent.records if isinstance(one, Pause | Deed)} if new else set()
         self._record(one for one in new if one.key not in known)
 
     def _begin_watch(self, now: float) -> ConditionTracker:
@@ -225,7 +226,7 @@ class HistoryRecorder:
         for node, section in product(nodes, self.config.service.values()):
             if section.units and section.mount and node.side(section.resource).role is Role.PRIMARY:
                 said, now = await self._ask_node(node.name, unit_stops_script(section)), self.clock()
-                self._record_pauses(one.as_pause(node, now) for one in parse_unit_stops(said))
+                self._record_once(one.as_pause(node, now) for one in parse_unit_stops(said))
 
     async def _ask_node(self, node: str, script: str) -> str:
         """Empty if the node does not answer."""

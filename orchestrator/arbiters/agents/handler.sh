@@ -53,7 +53,7 @@ peer_gives_way() { # after `start_pings`
 
 power_is_off() { # after `start_pings`
 	switch_answers=''
-	on_some_level device_is_off && ! has_answered && declare_off "its power switch says so"
+	on_some_level device_is_off && ! has_answered && declare_off "its power switch says so" found
 }
 
 device_is_off() {

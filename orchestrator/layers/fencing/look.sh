@@ -1,5 +1,8 @@
 # Which nodes are known to be off, and which are waited for. Called with $members, as the cluster has just listed them.
+say_last_fence() { [ ! -s "$RUN/last-fence" ] || { say last-fence; copy "$RUN/last-fence"; }; }
+
 say_off() { # $members has "node ID M " for each that is one
+	say_last_fence
 	say off
 	[ -r /etc/orchestrate/fence/nodes ] || return 0
 	for file in "$OFF_FILE".*; do # written when a node was fenced or acknowledged, in hundredths of a second since boot

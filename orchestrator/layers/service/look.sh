@@ -11,6 +11,7 @@ look_serving() { # the nodes that are known to be off
 		else printf '%s\n' "${file##*/off.}"; off_since=$at; fi
 	done
 	[ -z "$off_since" ] || { say off-since; printf '%s\n' "$off_since"; }
+	say_last_fence
 	[ ! -s $FROZE_FILE ] || { say froze; first $FROZE_FILE; }
 	[ ! -d /etc/orchestrate/node ] || say_fencing # only there DRBD waits for it
 }

@@ -21,6 +21,8 @@ from states.model.problem import Severity
 
 CAUSE_SECONDS = 3.0
 """A node that is lost so soon after the beginning is the cause."""
+FENCE_AFTER_LOSS_SECONDS = 120.0
+"""A node that fences its peer so soon after it was missed has not been away, because a boot and a start take longer."""
 MAX_EVENTS = 40
 KIND_WORDS = {
     IncidentKind.OUTAGE: "Outage",
@@ -35,6 +37,7 @@ KIND_WORDS = {
 DEED_WORDS = {
     DeedKind.FENCE: "{by} had {node} switched off.",
     DeedKind.FENCE_ACK: "{by} confirmed that {node} has no power.",
+    DeedKind.NODE_FENCE: "{about}",
     DeedKind.CONSENT: "{by} agreed that {node} loses its changes of {about}.",
     DeedKind.MAINTENANCE: "{node} was put into maintenance: {about}.",
 }
@@ -47,7 +50,7 @@ JOB_END_WORDS = {
     JobEnd.INTERRUPTED: "was interrupted after {span}",
     JobEnd.LEFT_TO_NODE: "was started on {node}",
 }
-SERIOUS_DEEDS = (DeedKind.FENCE, DeedKind.FENCE_ACK, DeedKind.CONSENT)
+SERIOUS_DEEDS = (DeedKind.FENCE, DeedKind.NODE_FENCE, DeedKind.FENCE_ACK, DeedKind.CONSENT)
 
 
 @frozen
@@ -80,7 +83,8 @@ def summarize_history(history: History) -> str:
     planned, unknown, unwatched = map(history.seconds, (Service.PLANNED, Service.UNKNOWN, Service.UNWATCHED))
     if part is None and not planned and not unknown:
         return "No supervisor has recorded anything about this time."
-    lasted = format_span(history.seconds(Service.OUTAGE))
+    lasted = "at least " * any(one.may_be_longer for one in history.outages)
+    lasted += format_span(history.seconds(Service.OUTAGE))
     found = [
         "No outage." if not count else f"1 outage of {lasted}." if count == 1 else f"{count} outages, {lasted} in all."
     ]
@@ -117,8 +121,11 @@ def describe_cause(incident: Incident) -> str:
         )
     noticed = incident.periods[0].end if first.writes_waited else began
     lost = {name: None for at, one in seen if at <= noticed + CAUSE_SECONDS for name in one.lost}
+    fence = next((one for one in incident.deeds if one.what is DeedKind.NODE_FENCE), None)
+    if fence is not None and fence.by in lost and fence.at - began <= FENCE_AFTER_LOSS_SECONDS:
+        lost = {fence.node: None}  # the supervisor that has missed the survivor ran on the victim
     if lost:
-        gone = incident.outages or any(one.off for _, one in seen)
+        gone = incident.outages or fence or any(one.off for _, one in seen)
         return f"{list_names(lost)} {'could not be reached' if not gone else 'was lost' if len(lost) == 1 else 'were lost'}."
     if diskless := {name: None for at, one in seen if at <= began + CAUSE_SECONDS for name in one.diskless}:
         return f"DRBD lost its disk on {list_names(diskless)}."
@@ -150,7 +157,8 @@ def describe_clients(incident: Incident) -> str:
         return "Clients were served all the time." if incident.periods else ""
     if outages[-1].ongoing:
         return f"{_who_waits(incident.periods[-1:])} are not served."
-    lasted = f"{'' if all(one.exact for one in outages) else 'about '}"
+    lasted = "" if all(one.exact for one in outages) else "about "
+    lasted = "at least " if any(one.may_be_longer for one in outages) else lasted
     lasted += format_span(sum(one.end - one.start for one in outages))
     times = 1 + sum(one.end < other.start for one, other in pairwise(outages))
     words = f"{_who_waits(incident.periods)} were not served {f'for {lasted}' if times == 1 else f'{times} times, for {lasted} in all'}"

@@ -43,13 +43,15 @@ GRAVE_TROUBLES = frozenset({IncidentKind.OUTAGE, IncidentKind.COPIES_DIFFER, Inc
 
 @frozen
 class Outage:
-    """A stretch of time in which clients were not served. `exact`: one supervisor saw all of it."""
+    """A stretch of time in which clients were not served. `exact`: one supervisor saw all of it. `may_be_longer`:
+    it borders on a time of which nothing is known."""
 
     start: float
     end: float
     planned: bool
     exact: bool
     ongoing: bool
+    may_be_longer: bool = False
 
 
 @frozen
@@ -79,7 +81,11 @@ class Incident:
                 seen = [one.condition for one in (before, *run, after) if one is not None]
                 exact = before is not None and None not in seen and len({one.watch for one in seen if one}) == 1
                 exact = exact and all(one.number for one in seen if one)
-                found.append(Outage(run[0].start, run[-1].end, service is Service.PLANNED, exact, after is None))
+                blind = (
+                    before is None or _may_go_on(run[0], before) or (after is not None and _may_go_on(run[-1], after))
+                )
+                planned = service is Service.PLANNED
+                found.append(Outage(run[0].start, run[-1].end, planned, exact, after is None, blind))
             before = run[-1]
         return tuple(found)
 
@@ -148,6 +154,8 @@ class History:
 def history_from_records(records: Collection[HistoryRecord], since: float, until: float | None, now: float) -> History:
     """Build the history from records, which may come in any order. `until`: None for `now`."""
     deeds = sorted({one for one in records if isinstance(one, Deed)}, key=lambda one: (one.at, one.about, one.node))
+    earliest = {one.key: one for one in reversed(deeds)}  # a slow look dates a node's record too late
+    deeds = [one for one in deeds if not one.key or earliest[one.key] is one]
     drills = [one for one in deeds if one.what is DeedKind.DRILL]
     begun_before_ended = sorted((one for one in deeds if one.what is DeedKind.JOB), key=lambda job: (job.at, job.until))
     jobs = {(job.at, job.by, job.about): job for job in begun_before_ended}
@@ -167,6 +175,13 @@ def history_from_records(records: Collection[HistoryRecord], since: float, until
         tuple(one for one in drills if since <= one.at <= until),
         tuple(job for job in jobs.values() if since <= job.at <= until),
     )
+
+
+def _may_go_on(edge: Period, beside: Period) -> bool:
+    """Whether an outage may reach from its period `edge` into the one beside it. A node's own record has both ends."""
+    is_recorded = edge.condition is not None and not edge.condition.number
+    is_hidden = beside.service in (Service.UNKNOWN, Service.UNWATCHED) and beside.seconds >= FLICKER_SECONDS
+    return is_hidden and not is_recorded
 
 
 def _lacks_spare(period: Period) -> bool:

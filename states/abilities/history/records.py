@@ -103,6 +103,7 @@ class PauseCause(Enum):
     STALL = "stall"  # it stood still. Writes waited, also if it only had the copy
     SILENCE = "silence"  # the other node got no answer from a service's address on it
     FREEZE = "freeze"  # DRBD waited for its handler
+    FENCE = "fence"  # where both nodes serve: DRBD or the lock manager waited until the other node was off
     UNIT = "unit"  # a unit had stopped. That counts only if no supervisor watched then
 
 
@@ -120,13 +121,14 @@ class Pause:
 
 
 class DeedKind(Enum):
-    """What a person or a supervisor did."""
+    """What a person, a supervisor or a node did."""
 
     STEP = "step"  # `about`: its key
     FAILED_STEP = "failed-step"
     COMMAND = "command"  # `about`: its name
     FENCE = "fence"
     FENCE_ACK = "fence-ack"
+    NODE_FENCE = "node-fence"  # `by`: the node that asked the power switch of `node`; `about`: sentences with the cause
     CONSENT = "consent"  # `about`: the resource; `node`: the victim
     MAINTENANCE = "maintenance"  # `about`: the reason, "" at its end
     VERIFY = "verify"  # `about`: the resource; `blocks` differ
@@ -147,7 +149,7 @@ class JobEnd(Enum):
 @frozen
 class Deed:
     """One action of a person or a supervisor. `by`: USER@HOST of a person, the host of a supervisor, or "" if that is
-    not known."""
+    not known. `key`: as for a Pause, if the deed was read from a node."""
 
     at: float
     what: DeedKind
@@ -157,6 +159,7 @@ class Deed:
     blocks: int = 0
     until: float = 0.0
     end: JobEnd = JobEnd.UNKNOWN
+    key: str = ""
 
     @property
     def step(self) -> RecordedStep:

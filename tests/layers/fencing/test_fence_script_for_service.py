@@ -126,9 +126,9 @@ def test_a_node_that_wakes_up_while_its_agent_runs_is_spared(service, wakes):
     else:
         agent.with_suffix(".gate").write_text("go\n")
     assert asked.wait(20) == (76 if wakes else 0)
-    left = {path.name for path in service.run.glob("*") if not path.name.endswith(".lock")}
+    left = {path.name for path in service.run.glob("*") if not path.name.endswith(".lock")} - {f"seen.{VICTIM}"}
     # The ping that starts beside the agent may come before or after the node wakes.
-    assert left <= {f"answered.{VICTIM}"} if wakes else left == {f"off.{VICTIM}"}
+    assert left <= {f"answered.{VICTIM}"} if wakes else left == {f"off.{VICTIM}", "last-fence"}
 
 
 @pytest.mark.parametrize(("written", "meant"), [("it's $a\\b", "it's $a\\b"), ('"hush "', "hush ")])

@@ -21,6 +21,8 @@ now=0
 victim='' victim_id='' victim_method='' victim_agent='' victim_action='' victim_timeout='' victim_delay='' victim_votes=''
 # Set by `answers_ping`.
 pinged_address=''
+# The first argument, such as --drbd. Set by `main`.
+called_as=''
 
 read_clock() {
 	read -r now _ </proc/uptime
@@ -76,7 +78,8 @@ record_failure() { echo "$1" >"$FAILED_FILE.$victim"; } # WHY
 last_try_failed() { [ -r "$FAILED_FILE.$victim" ]; }
 record_off() { read_clock; write_record "$OFF_FILE" "$now"; }
 
-declare_off() { # EVIDENCE
+declare_off() { # EVIDENCE HOW: see `record_cause`
+	record_cause "$2" 2>/dev/null
 	record_off || return
 	clear_request
 	log "$victim is off ($1)"
@@ -143,9 +146,47 @@ start_pings() { # in the background, so that a dead node costs no time. `has_ans
 	while read -r node addresses; do
 		[ "$node" = "$victim" ] || continue
 		for address in $addresses; do
-			(exec 9>&-; timeout 3 ping -q -c 1 -W 1 "$address" && : >"$RUN/answered.$victim") </dev/null >/dev/null 2>&1 &
+			(exec 9>&-; timeout 3 ping -q -c 1 -W 1 "$address" && echo "answered $address" >>"$RUN/answered.$victim") </dev/null >/dev/null 2>&1 &
 		done
 	done <"$LISTS/+addresses"
 }
 
 has_answered() { [ -e "$RUN/answered.$victim" ]; }
+
+# -- the cause, for people ---------------------------------------------------------------------------------------------
+# Nothing is decided by these records, and no fence waits for a program that is started for them.
+
+say_callers() { local line; [ ! -r "$ASKED_FILE.$victim" ] || { read -r line <"$ASKED_FILE.$victim" && echo "asked $line"; }; }
+
+note_what_is_seen() { # in the background, and before the victim is off, which takes a direct cable's link down
+	local own_name node addresses address held interface state
+	say_callers # DRBD also loses a node that is being switched off, and that is no cause
+	date '+clock %Y-%m-%d %H:%M %Z'
+	read -r own_name </proc/sys/kernel/hostname
+	while read -r node addresses; do
+		[ "$node" = "$own_name" ] || continue
+		for address in $addresses; do
+			held=$(ip -o addr show to "$address") || continue
+			[ -n "$held" ] || { echo "link $address"; continue; }
+			interface=${held#*: } interface=${interface%% *}
+			read -r state <"/sys/class/net/$interface/operstate" || continue
+			case $state in *down) echo "link $address $interface" ;; esac
+		done
+	done <"$LISTS/+addresses"
+}
+
+record_cause() { # HOW: "switched", "found" if it was off already, or "confirmed" by a person, which the history has
+	local file line
+	[ "$1" != confirmed ] || { true >"$RUN/last-fence"; return; }
+	[ "$1" != found ] || [ ! -e "$OFF_FILE.$victim" ] || return 0 # the fence before this one has the cause
+	read_clock
+	{
+		echo "mode $called_as"
+		! last_try_failed || echo retried
+		[ -n "$tried_levels" ] || say_callers
+		for file in "$RUN/seen.$victim" "$RUN/answered.$victim"; do
+			[ -z "$tried_levels" ] || [ ! -r "$file" ] || while read -r line; do echo "$line"; done <"$file"
+		done
+		echo "$1 $victim $now" # the last line, so that a look knows a record that is whole
+	} >"$RUN/last-fence"
+}

@@ -65,7 +65,7 @@ mode_rehearse() {
 mode_ack() { # NAME
 	find_victim name "$1"
 	falls_silent drbd || fail "$victim still answers at $pinged_address, so it is not off"
-	await_loss_of_member && declare_off "a human says so" && cancel_agent && release_locks && clear_request
+	await_loss_of_member && declare_off "a human says so" confirmed && cancel_agent && release_locks && clear_request
 }
 
 common_mode() {
@@ -84,6 +84,7 @@ common_mode() {
 main() {
 	[ -d "$RUN" ] || mkdir -p "$RUN"
 	read_clock
+	called_as=${1:-}
 	arbiter_mode "$@"
 }
 

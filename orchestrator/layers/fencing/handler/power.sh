@@ -7,6 +7,8 @@ device_level='' device_agent='' device_options='' device_timeout='' device_name=
 power_state='' agent_error=''
 # Set by `switch_off`: the levels that were tried, the devices that succeeded, and why each level failed.
 tried_levels='' switched_by='' level_errors=''
+# Set by `switch_level`: "switched", or "found" if each device was off already.
+how_off=''
 # Set by a caller of `switch_off` that switches the victim on again itself.
 leave_off=''
 # Set by a caller that only asks. A real try may run beside it, and `cancel_agent` has to find that one.
@@ -124,12 +126,13 @@ on_some_level() { # COMMAND...: it succeeds for all devices of one level
 
 switch_level() { # LEVEL ACTION TIME: each device, until one fails, a person confirms, or the victim serves again
 	local device
-	switched_by=''
+	switched_by='' how_off=found
 	for device in $(list_devices); do
 		select_device "$device"
 		[ "$device_level" = "$1" ] || continue
 		! off_since "$3" && [ ! -e "$RUN/woke.$$" ] && ask_agent "$2" || return
 		switched_by="${switched_by:+$switched_by, }$device_name $2"
+		case $agent_error in *'Success: Already OFF') ;; *) how_off=switched ;; esac # it ends with the agent's last line
 	done
 }
 
@@ -156,6 +159,7 @@ switch_off() { # TIME: DRBD and the lock manager may both ask. The second caller
 try_levels() { # TIME
 	local devices device level action="$victim_action"
 	start_pings
+	(exec 9>&-; note_what_is_seen) </dev/null >"$RUN/seen.$victim" 2>/dev/null &
 	tried_levels='' level_errors=''
 	devices=$(list_devices)
 	# Two power supplies that restart one after the other never leave the node without power
@@ -166,7 +170,7 @@ try_levels() { # TIME
 		tried_levels="$tried_levels $level"
 		if switch_level "$level" "$action" "$1"; then
 			if ! has_answered || falls_silent; then
-				declare_off "$switched_by" || return
+				declare_off "$switched_by" "$how_off" || return
 				[ "$action" = "$victim_action" ] || [ -n "$leave_off" ] || switch_on || log "$victim stays off: $agent_error"
 				return 0
 			fi
