@@ -72,6 +72,7 @@ def find_config_problems(config: Config) -> list[str]:
     found += volume_problems(config) or _minor_port_disk_clashes(config)
     first = next(iter(config.resource.values()), ResourceSection())
     found += config.prepare.problems({node: first.disks.get(node, first.disk) for node in config.storage_nodes})
+    found += config.smart.problems()
     found += [
         text
         for name, node in config.node.items()

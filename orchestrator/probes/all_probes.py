@@ -147,6 +147,7 @@ def _is_in_maintenance(facts: ClusterFacts) -> bool:
 
 FOLDERS_WITH_PROBES: tuple[str, ...] = (
     "abilities.backup",
+    "abilities.disks",
     "abilities.gfs2_cache",
     "abilities.versions",
     "file_server.ctdb",

@@ -15,6 +15,7 @@ def what_if_table(config: Config, facts: ClusterFacts) -> Table | None:
     table = Table("if, now,", "then serves", "you have to act", "clients wait", "")
     for one in build_forecaster(config, facts).all_faults():
         wait = "until then" if one.seconds is None else f"about {one.seconds:.0f} s" if one.seconds else "no"
-        cells = (one.fault, ", ".join(one.serving) or "no node", "yes" if one.needs_person else "no", wait, one.note)
-        table.add_row(*map(Text, cells), style="yellow" if one.needs_person else "")
+        note = one.risk or one.note
+        cells = (one.fault, ", ".join(one.serving) or "no node", "yes" if one.needs_person else "no", wait, note)
+        table.add_row(*map(Text, cells), style="yellow" if one.needs_person or one.risk else "")
     return table if table.row_count else None

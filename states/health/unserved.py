@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from attrs import evolve
 
+from states.health.failing_disks import DISK_FAILING, facts_with_failing_disk
 from states.health.outage_alarms import STATUS_ADVICE
 from states.machines.addresses import address_holders, recorded_move
 from states.model.address_move import Unreached
@@ -120,10 +121,12 @@ def untried_shares_problem(node: str, why: str) -> Problem:
 
 def facts_with_probed_outages(facts: ClusterFacts, probed: Iterable[Problem]) -> ClusterFacts:
     """Add the outages that probes have found to the facts, for display. The layer of a share that refuses its clients
-    is then not Up, an address that no node has is not served, and files that hang are named."""
+    is then not Up, an address that no node has is not served, and files that hang and disks that fail are named."""
     for one in probed:
         if (headline := HEADLINES_OF_WAITS.get(one.code)) and headline not in facts.waits:
             facts = evolve(facts, waits=(*facts.waits, headline))
+        elif one.code == DISK_FAILING.code:
+            facts = facts_with_failing_disk(facts, one)
         elif one.code == ADDRESS_ON_NO_NODE.code and one.about not in address_holders(facts):
             facts = evolve(facts, addresses_on_no_node=(*facts.addresses_on_no_node, one.about))
         elif (

@@ -20,6 +20,7 @@ from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.plan import FLAPPING, RepairPolicies, decide_repair
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import join_with_and
+from states.health.failing_disks import has_failing_disk
 from states.health.service_status import service_statuses
 from states.health.serving_summary import summarize_serving
 from states.health.unfit_disks import unfit_disk_problems
@@ -48,7 +49,8 @@ class Forecast:
     """What would follow on one fault. `serving`: the nodes that serve afterwards; none if a person has to act first.
     `seconds`: about how long clients wait, None until then. `note`: why a person is needed, or what else to know.
     `doubted`: the plan needs no person, but `note` names something that may make it fail. `pending`: that is only a
-    rehearsal which has not ended. `no_return`: why the node that dies may not serve again after its boot."""
+    rehearsal which has not ended. `no_return`: why the node that dies may not serve again after its boot.
+    `failing_disk`: the node that would have the only copy, if its disk is failing."""
 
     fault: str
     serving: tuple[str, ...]
@@ -57,11 +59,17 @@ class Forecast:
     doubted: bool = False
     pending: bool = False
     no_return: str = ""
+    failing_disk: str = ""
 
     @property
     def needs_person(self) -> bool:
         """Whether nothing is served until a person acts."""
         return not self.serving
+
+    @property
+    def risk(self) -> str:
+        """What endangers the data afterwards; "" if nothing is known."""
+        return f"the only copy is then on the failing disk of {self.failing_disk}" if self.failing_disk else ""
 
     @property
     def sentence(self) -> str:
@@ -75,7 +83,8 @@ class Forecast:
         wait = f"after about {self.seconds:.0f} s" if self.seconds else "without a pause"
         serves = f"{join_with_and(self.serving)} serve{'s' * (len(self.serving) == 1)} {wait}"
         alone = f". But the failed node may not come back, because {self.no_return}" if self.no_return else ""
-        return f"If {self.fault} now, {serves}{alone}."
+        frail = f". But {self.risk}" if self.risk else ""
+        return f"If {self.fault} now, {serves}{frail}{alone}."
 
 
 def describe_forecasts(forecasts: Sequence[Forecast]) -> str:
@@ -147,6 +156,7 @@ class Forecaster:
             pending = is_still_checking(self.facts.node(survivor))
             return Forecast(found.fault, (), None, doubt, doubted=True, pending=pending)
         found = evolve(found, no_return=doubt_about_next_boot(self.facts.node(name)))
+        found = evolve(found, failing_disk=survivor if has_failing_disk(self.facts.node(survivor)) else "")
         measured = self._measured_pause(name) if name in self.serving_nodes else None
         return found if measured is None else evolve(found, seconds=measured + self._lock_recovery(survivor))
 
@@ -242,7 +252,8 @@ class Forecaster:
     def _disk_fails(self, name: str) -> Forecast:
         fault, other = f"the disk of {name} fails", self.facts.node(self._peer_of(name))
         if all(side.connected and side.disk is DiskState.UP_TO_DATE for _, side in other.sides):
-            return Forecast(fault, self.serving_nodes, 0.0, f"only the disk of {other.name} is used")
+            note, failing = f"only the disk of {other.name} is used", other.name if has_failing_disk(other) else ""
+            return Forecast(fault, self.serving_nodes, 0.0, note, failing_disk=failing)
         if self.serving_nodes == (other.name,):
             return Forecast(fault, self.serving_nodes, 0.0)
         return Forecast(fault, (), None, f"{name} has the only good copy")

@@ -176,6 +176,7 @@ class ResourceOnNode:
     filed: Settings = ()  # those in the node's definition, which its next `drbdadm connect` uses
     due: Settings = ()  # those that it should have: of cluster.toml, else of the definition; empty without a definition
     defined: DefinitionFact | None = None
+    is_on_failing_disk: bool = field(default=False, repr=False)  # only in the facts that people see
 
     def changed(self, **facts: Any) -> ResourceOnNode:
         """A copy with other values for fields of its own, of each volume, of the first connection and of its peer

@@ -57,3 +57,13 @@ def test_the_next_up_finishes_it_and_starts_no_new_daemon(tmp_path, monkeypatch,
         assert node.run("dpkg --audit; cat /srv/policy-said").stdout == "101\n"
         node.run("dpkg --unpack /srv/debs/libquorum.deb", check=True)  # the owner's own installation is left alone
         assert up() == []
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("offered", ["libquorum", "smartmontools"])
+def test_an_optional_package_is_installed_only_if_apt_finds_it(tmp_path, offered):
+    offer = OFFER.replace("echo 'Depends: libquorum'", ":").replace("libquorum", offered)
+    with started(tmp_path / "machines", (NODE,), flavour="office-blank") as (node,):
+        node.run(f": >/srv/cut\n{offer}", "postinst", check=True)
+        node.run(f"{STEPS}\ninstall_packages corosync corosync", check=True)
+        assert (node.run("dpkg -s smartmontools").returncode == 0) == (offered == "smartmontools")

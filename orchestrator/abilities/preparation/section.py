@@ -16,7 +16,8 @@ class PrepareSection:
     never does any of it."""
 
     packages: bool = False
-    """Install the packages that are missing, with apt-get, dnf or zypper. Values: boolean."""
+    """Install the packages that are missing, with apt-get, dnf or zypper. With them, apt-get also installs `smartmontools`,
+    and `systemd-timesyncd` if the node has no time service, as far as it finds these two. Values: boolean."""
     disks: dict[str, str] = Factory(dict)
     """If a node lacks the first resource's `disk`, `/dev/GROUP/NAME`, make that logical volume on this disk. **That
     overwrites the disk.** A disk with partitions or a signature is refused. The volume is as large as that of the other

@@ -1,6 +1,7 @@
 # The steps that prepare a blank server. After look.sh and growth/steps.sh.
 # The output goes to a file, because a lost connection must not end the package manager half-way.
 install_packages() { # UNITS PACKAGE...: none of UNITS is to start. "A|B" is A if apt knows it, and else B
+	local optional='smartmontools systemd-timesyncd'
 	run_package_manager "$@" >/var/log/orchestrate-packages.log 2>&1 && return
 	tail -n 6 /var/log/orchestrate-packages.log
 	return 1
@@ -32,8 +33,21 @@ install_with_apt() { # as install_packages. After a power cut the units are ther
 	done
 	without_starting "$new_units" apt_install "$@"
 	code=$?
+	[ $code != 0 ] || install_optional_packages
 	is_broken_off || rm -f "$INSTALLING_FILE"
 	return $code
+}
+
+# A pair serves without these, and `check` names a node that lacks them. apt refuses to remove another time service.
+install_optional_packages() {
+	local package
+	for package in ${optional:-}; do
+		case $package in
+		smartmontools) ! have smartctl ;;
+		*) ! { have chronyd || have ntpd || [ -e "$UNIT_FOLDER/systemd-timesyncd.service" ]; } ;;
+		esac && apt-cache show "$package" >/dev/null 2>&1 || continue
+		apt_install "$package" || printf '%s is not installed, and is not needed to serve\n' "$package"
+	done
 }
 
 apt_install() {

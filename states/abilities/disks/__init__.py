@@ -1,0 +1,1 @@
+"""Judges the physical disks and md arrays of the nodes, and decides about their self-tests."""

@@ -1,0 +1,86 @@
+"""What real disks have told smartctl."""
+
+import json
+
+import pytest
+
+from orchestrator.abilities.disks.smart import parse_smart
+from states.abilities.disks.facts import Disk, DiskHealth
+from states.abilities.disks.problems import disk_health, signs_of_failure
+from tests.server_room.servers_support import recorded
+
+GOOD, FAILING, UNKNOWN = DiskHealth
+
+
+def disk_that_says(said, code=0):
+    return Disk("sda").with_answer(parse_smart(json.dumps(said), code), 0.0)
+
+
+@pytest.mark.parametrize(
+    ("name", "health", "signs"),
+    [
+        ("sata-ssd", GOOD, ""),
+        ("sata-testing", GOOD, ""),
+        ("sas", GOOD, ""),
+        ("sas-worn", GOOD, ""),
+        ("nvme", GOOD, ""),
+        (
+            "sata-failing",
+            FAILING,
+            "its own health check has failed; Reallocated_Sector_Ct is below its limit; "
+            'a self-test has ended with "Completed: read failure"; unreadable sectors: 8; replaced sectors: 1975',
+        ),
+        ("sata-replaced-sectors", FAILING, "replaced sectors: 387"),
+        ("scsi-failing", FAILING, "uncorrected errors: 535; replaced sectors: 260"),
+        ("nvme-media-errors", FAILING, "uncorrected errors: 7"),
+        (
+            "nvme-failing",
+            FAILING,
+            "its own health check has failed; the protection of its cache against a power cut has failed",
+        ),
+        ("raid-volume", UNKNOWN, ""),
+        ("not-opened", UNKNOWN, ""),
+    ],
+)
+def test_the_verdict(name, health, signs):
+    disk = disk_that_says(recorded(name))
+    assert (disk_health(disk), "; ".join(signs_of_failure(disk))) == (health, signs)
+
+
+def test_tolerance_covers_only_the_counts():
+    for name, health in (("nvme-media-errors", GOOD), ("sata-failing", FAILING)):
+        disk = disk_that_says(recorded(name))
+        assert disk_health(disk, [recorded(name)["serial_number"]]) is health
+
+
+def test_the_hours_in_the_log_of_self_tests_wrap_around():
+    assert disk_that_says(recorded("sata-failing")).smart.hours_since_tests == (14, 52)  # 65592 hours; 42 and 4
+
+
+def test_a_running_test_is_seen():
+    names = ("sata-testing", "sata-ssd", "sas", "nvme")
+    assert [name for name in names if disk_that_says(recorded(name)).smart.is_testing] == ["sata-testing"]
+
+
+@pytest.mark.parametrize(
+    ("name", "log", "testing", "failed"),
+    [  # with the names and numbers of smartctl's scsiprint.cpp and nvmeprint.cpp
+        ("sas", {"scsi_self_test_0": {"code": {"value": 1}, "result": {"value": 15}}}, True, False),
+        ("sas", {"scsi_self_test_0": {"code": {"value": 2}, "result": {"value": 7}}}, False, True),
+        ("sas", {"scsi_self_test_0": {"code": {"value": 2}, "result": {"value": 1}}}, False, False),
+        ("nvme", {"nvme_self_test_log": {"current_self_test_operation": {"value": 2}}}, True, False),
+        ("nvme", {"nvme_self_test_log": {"table": [{"self_test_result": {"value": 7}}]}}, False, True),
+    ],
+)
+def test_the_logs_of_sas_and_nvme(name, log, testing, failed):
+    smart = disk_that_says(recorded(name) | log).smart
+    assert (smart.is_testing, bool(smart.failed_test), smart.hours_since_tests is None) == (testing, failed, False)
+
+
+@pytest.mark.parametrize("text", ["", "=======> UNRECOGNIZED OPTION: json", "[]", "null", '{"smart_status": 1}'])
+def test_other_text_is_no_verdict(text):
+    assert parse_smart(text, 1).passed is None
+
+
+def test_the_name_of_a_disk_has_no_escapes():
+    assert "\x1b" not in str(disk_that_says(recorded("sas") | {"model_name": "a\x1b[2J\nb"}))
