@@ -1,0 +1,110 @@
+"""What a client has done to a file: as Samba reports it, and as the log has it. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from enum import Enum
+
+from attrs import frozen
+
+from states.abilities.ransomware.incident import Client
+
+MARK, UNPROVEN = "orchestrate", "?"
+OPERATIONS = "create_file renameat unlinkat"
+"""Their names are the same from Samba 4.12 on. An unknown name would close the share."""
+WRITE_ACCESS = 0x2 | 0x4 | 0x02000000 | 0x10000000 | 0x40000000
+"""FILE_WRITE_DATA, FILE_APPEND_DATA, MAXIMUM_ALLOWED, GENERIC_ALL and GENERIC_WRITE of [MS-SMB2] 2.2.13.1."""
+SAMBA_LINE = re.compile(
+    rf"(?:^|\] ) *{MARK}\|(?P<pid>\d+)\|(?P<user>[^|]*)\|(?P<address>[^|]+)\|(?P<machine>[^|]*)\|(?P<operation>\w+)\|ok\|"
+    r"(?:0x(?P<access>[0-9a-f]+)\|(?P<kind>file|dir)\|(?P<disposition>\w+)\|)?(?P<path>/.*?)(?:\|(?P<target>/.*))?$"
+)
+UNFIT_FOR_LISTS = re.compile(r'^[@+&]|["%\x00-\x1f]')
+"""Such a name would mean something else in a list of smb.conf."""
+ESCAPES = {"\\": "\\\\", "\t": "\\t", "\n": "\\n"}
+
+
+class Action(Enum):
+    """The value stands in the log and in JSON. Samba tells that a file was opened for writing, and not whether it was
+    changed."""
+
+    CREATED = "created"
+    WROTE = "wrote"
+    MOVED = "moved"
+    DELETED = "deleted"
+
+
+@frozen
+class FileEvent:
+    """`path`, `target`: each begins with the name of its mount. `pid`: of the client's smbd; the log lacks it."""
+
+    at: float
+    action: Action
+    client: Client
+    path: str
+    target: str = ""
+    pid: int = 0
+
+
+def samba_prefix(*, forces_user: bool) -> str:
+    """Return the value of `full_audit:prefix`. With `force user`, only the name that the client has claimed is left."""
+    return f"{MARK}|%d|{f'{UNPROVEN}%U' if forces_user else '%u'}|%I|%m"
+
+
+def parse_samba_line(line: str, at: float, mounts: Mapping[str, str], guest: str) -> FileEvent | None:
+    """Return the change that a line of Samba's log reports. `mounts`: the path of each one by its name. `guest`: Samba's
+    `guest account`."""
+    found = SAMBA_LINE.search(line)
+    if found is None or (action := _action_of(found)) is None:
+        return None
+    path, target = (_path_in_mount(one, mounts) for one in (found["path"], found["target"] or ""))
+    if not path or (action is Action.MOVED and not target):
+        return None
+    user, address = found["user"], found["address"]
+    is_known = user not in ("", guest) and not user.startswith(UNPROVEN) and not UNFIT_FOR_LISTS.search(user)
+    machine = "" if found["machine"] in (address, address.replace(":", "_")) else found["machine"]
+    client = Client(user.removeprefix(UNPROVEN) or guest, address, machine, is_known)
+    return FileEvent(at, action, client, path, target, int(found["pid"]))
+
+
+def _action_of(found: re.Match[str]) -> Action | None:
+    if found["operation"] != "create_file":
+        return {"renameat": Action.MOVED, "unlinkat": Action.DELETED}.get(found["operation"])
+    if found["disposition"] == "create":
+        return Action.CREATED
+    truncates = found["disposition"] in ("supersede", "overwrite", "overwrite_if")
+    return Action.WROTE if found["kind"] == "file" and (truncates or int(found["access"], 16) & WRITE_ACCESS) else None
+
+
+def _path_in_mount(path: str, mounts: Mapping[str, str]) -> str:
+    """A name with a colon is a stream, or the name under which Samba prepares a folder."""
+    if ":" not in path.rpartition("/")[2]:
+        for name, mount in mounts.items():
+            if path.startswith(f"{mount}/"):
+                return name + path.removeprefix(mount)
+    return ""
+
+
+def escape(text: str) -> str:
+    """Return a text as it stands in the log."""
+    return re.sub(r"[\\\t\n]", lambda found: ESCAPES[found[0]], text)
+
+
+def _unescape(text: str) -> str:
+    return re.sub(r"\\(.)", lambda found: {"t": "\t", "n": "\n"}.get(found[1], found[1]), text)
+
+
+def format_log_line(event: FileEvent) -> str:
+    """Return the line of the log, whose fields are separated by tabs."""
+    client = event.client
+    texts = map(escape, (client.user, client.address, client.machine, event.path, event.target))
+    return "\t".join((f"{event.at:.2f}", event.action.value, *texts)) + "\n"
+
+
+def parse_log_line(line: str) -> FileEvent | None:
+    """Return None for a line that a power cut has damaged."""
+    try:
+        at, action, user, address, machine, path, target = map(_unescape, line.split("\t"))
+        return FileEvent(float(at), Action(action), Client(user, address, machine), path, target)
+    except ValueError:
+        return None
