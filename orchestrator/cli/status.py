@@ -88,7 +88,8 @@ def status(
     With NODE, as you type it for `ssh`, no cluster.toml is needed. With -c FOLDER, it prints one line for each
     cluster, the worst first.
 
-    It changes nothing. The exit code is 6 if a node cannot be reached."""
+    It changes nothing. The exit code is 6 if a node cannot be reached, and else 10 if writes are stopped or
+    ransomware was noticed."""
     path = obj["config"] or Path("cluster.toml")
     if plugin:
         from orchestrator.cli.status_plugin import run_plugin
@@ -103,7 +104,9 @@ def status(
         click.echo(json.dumps(status_to_json(config, facts, verified, nodes, probed), indent=2))
     else:
         print_status(config, facts, verified, nodes, probed, why=why, layers=layers, activities=activities)
-    return 0 if all(node.reachable for node in facts.nodes) else 6
+    if not all(node.reachable for node in facts.nodes):
+        return 6
+    return 10 if any(one.kind.fails_status for one in probed) else 0
 
 
 def print_status(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Iterable, Mapping
 from contextlib import asynccontextmanager
 from functools import partial
 from itertools import groupby
@@ -30,7 +30,7 @@ from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.abilities.versions.take import TakenVersion, take_version
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
-from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config
+from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config, wall_clock
 from orchestrator.cli.invocation import carry_out_job
 from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.cli.suggesting_group import SuggestingGroup
@@ -39,12 +39,14 @@ from orchestrator.errors import ConfigError, RefusedError, StepFailedError, fail
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job import JobSite
 from orchestrator.text.sanitize import sanitize_text
-from states.abilities.versions.room import Room
+from states.abilities.versions.problems import GuardReport
+from states.abilities.versions.room import PoolUse, Room, Snapshots
 from states.abilities.versions.take import refuse_restore_without_room
 from states.model.size_format import format_size
 
 SOMETHING_TO_DO = 10
 SHOWN_NAMES = 10
+KEPT_WORDS = "  kept, as the last one before ransomware"
 PLANNED = {
     NEW: "bring back",
     CHANGED: "overwrite",
@@ -64,7 +66,7 @@ def versions() -> None:
     They need [versions] in cluster.toml. Times are those of this machine's time zone."""
 
 
-def _read_versions_config(obj: dict[str, Path | None]) -> tuple[Config, GuardSettings]:
+def read_versions_config(obj: dict[str, Path | None]) -> tuple[Config, GuardSettings]:
     """Read cluster.toml and the guard's settings. Raises ConfigError, also if the file has no [versions]."""
     config = read_config(obj)
     if (settings := guard_settings(config)) is None:
@@ -75,7 +77,8 @@ def _read_versions_config(obj: dict[str, Path | None]) -> tuple[Config, GuardSet
 
 
 @asynccontextmanager
-async def _open_pair(config: Config) -> AsyncIterator[VersionedPair]:
+async def open_pair(config: Config) -> AsyncIterator[VersionedPair]:
+    """Connect to the nodes, and look at their versions."""
     async with connect_to_nodes(config, compare=False) as remote:
         yield await run_with_busy_notice("looking at the nodes", partial(look_at_versions, remote))
 
@@ -93,7 +96,7 @@ def _count(number: int, noun: str) -> str:
 @click.pass_obj
 def take(obj: dict[str, Path | None], if_due: bool, as_json: bool) -> int:
     """Take a version now. Clients wait for a moment."""
-    config, settings = _read_versions_config(obj)
+    config, settings = read_versions_config(obj)
 
     async def look_and_take(site: JobSite) -> TakenVersion | None:
         return await take_version(site, settings, await look_at_all_nodes(site.remote), if_due=if_due)
@@ -126,28 +129,40 @@ def list_versions(obj: dict[str, Path | None], path: str | None, as_json: bool) 
     """List the versions, or those in which one file differs. Changes nothing.
 
     PATH begins with the name of a share or an export: files/letters/offer.odt"""
-    config, _ = _read_versions_config(obj)
-    place = None if path is None else parse_path(config, path)
-    document, lines = anyio.run(_list_all, config) if place is None else anyio.run(_list_one, config, place)
+    config, settings = read_versions_config(obj)
+    if path is None:
+        document, lines = anyio.run(_list_all, config, settings.rules.protect_days)
+    else:
+        document, lines = anyio.run(_list_one, config, parse_path(config, path))
     click.echo(json.dumps(document) if as_json else "\n".join(lines))
     return 0
 
 
-async def _list_all(config: Config) -> tuple[object, list[str]]:
-    async with _open_pair(config) as pair:
+def _what_comes_next(report: GuardReport, use: PoolUse, protect_days: int) -> tuple[str, int]:
+    if report.writable_bytes is not None:
+        return "stops writes", report.writable_bytes
+    has_old = Snapshots(report.versions).unprotected(wall_clock(), protect_days)
+    return "deletes old versions", use.bytes_above(Room.LOW if has_old else Room.SHORT)
+
+
+async def _list_all(config: Config, protect_days: int) -> tuple[object, list[str]]:
+    async with open_pair(config) as pair:
         reports = pair.reports
     if not reports:
         raise failure("The versions cannot be listed", "no node runs its guard", "orchestrate status")
     having = {at: [node for node, one in reports.items() if at in one.versions] for at in pair.versions}
     lines = [
-        format_time(at) + (f"  only on {nodes[0]}" if len(nodes) < len(reports) else "") for at, nodes in having.items()
+        format_time(at) + f"  only on {nodes[0]}" * (len(nodes) < len(reports)) + KEPT_WORDS * (at in pair.kept)
+        for at, nodes in having.items()
     ] or ["There is no version yet."]
+    gave_way = sorted({at for one in reports.values() for at, _ in one.gave_way} - having.keys())
+    if gave_way:
+        lines.append(f"The last versions that have given way to new data: {', '.join(map(format_time, gave_way[-3:]))}")
     pools = {node: one.pool for node, one in reports.items() if one.pool is not None}
     for node, pool in pools.items():
-        spare = format_size(max(pool.use.bytes_above(Room.LOW), 0) // 1024)
-        lines.append(
-            f"{node} deletes old versions after {spare} more of new or changed data. Its thin pool {pool.use}."
-        )
+        what, spare = _what_comes_next(reports[node], pool.use, protect_days)
+        more = format_size(max(spare, 0) // 1024)
+        lines.append(f"{node} {what} after {more} more of new or changed data. Its thin pool {pool.use}.")
     lines += [f"{node} cannot be asked." for node in config.storage_nodes if node not in reports]
     document = {
         "versions": [{"at": at, "nodes": nodes} for at, nodes in having.items()],
@@ -156,19 +171,25 @@ async def _list_all(config: Config) -> tuple[object, list[str]]:
             | {"metadata_percent": round(one.use.metadata_percent, 1)}
             for node, one in pools.items()
         },
-        "writes_stopped": any(one.stopped_by for one in reports.values()),
+        "writes_stopped": pair.is_stopped,
+        "kept": sorted(pair.kept),
+        "gave_way": gave_way,
     }
     return document, lines
 
 
 def _similar_lines(place: PathInMount, paths: Iterable[str]) -> list[str]:
-    lines = [f"  {shlex.quote(_shown(place.as_typed(path)))}" for path in paths if path.count("/") >= place.share_depth]
+    lines = [f"  {shlex.quote(shown(place.as_typed(path)))}" for path in paths if path.count("/") >= place.share_depth]
     return ["These names are similar:", *lines] if lines else []
 
 
+def _not_asked_lines(pair: VersionedPair) -> list[str]:
+    return [f"{node} could not be asked, and may have other versions." for node in pair.not_asked]
+
+
 async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[str]]:
-    async with _open_pair(config) as pair:
-        rows = await pair.history_of(place)
+    async with open_pair(config) as pair:
+        place, rows = await pair.history_of(place)
     lines = []
     for (kind, size, written), same in groupby(rows, lambda row: (row["kind"], row["bytes"], row["written"])):
         at = list(same)[-1]["at"]
@@ -177,26 +198,39 @@ async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[st
             f"{'now' if at is None else format_time(at):19}  {f'{what}, written {format_time(written)}' if kind else 'missing'}"
         )
     lines += _similar_lines(place, rows[-1].pop("similar", ()))
+    lines += _not_asked_lines(pair)
     return {"versions": rows[:-1], "now": rows[-1]}, lines
 
 
 # -- restore -----------------------------------------------------------------------------------------------------------
 
 
-async def _last_version_before_deletion(pair: VersionedPair, source: PathInMount, typed: str) -> int:
+def _last_version_before_deletion(pair: VersionedPair, source: PathInMount, rows: Any, typed: str) -> int:
     """Return the newest version that has a deleted path. Raises ConfigError if no version has the path. A path that
     still exists is refused, too, because only its owner knows which version is the good one."""
-    *earlier, now = await pair.history_of(source)
+    *earlier, now = rows
     having: list[int] = [row["at"] for row in earlier if row["kind"]]
     if not having:
         hint = _similar_lines(source, now.get("similar", ())) or ["Check how it is spelled"]
-        raise ConfigError("\n  ".join((f"no version has {_shown(typed)}.", *hint)))
+        where = f" on {' or '.join(pair.reports)}" if pair.not_asked else ""
+        raise ConfigError("\n  ".join((f"no version{where} has {shown(typed)}.", *_not_asked_lines(pair), *hint)))
     if now["kind"]:
         raise ConfigError(
-            f"{_shown(typed)} still exists, so name the version that you want with --at TIME.\n"
-            f"  To list its versions: orchestrate versions list {shlex.quote(_shown(typed))}"
+            f"{shown(typed)} still exists, so name the version that you want with --at TIME.\n"
+            f"  To list its versions: orchestrate versions list {shlex.quote(shown(typed))}"
         )
     return max(having)
+
+
+async def _find_source(
+    pair: VersionedPair, source: PathInMount, typed: str, time: str | None
+) -> tuple[PathInMount, int]:
+    """Return the path as the server spells it, and the version to restore it from. Raises ConfigError."""
+    spelled, rows = await pair.history_of(source)
+    at = version_at(pair.versions, time) if time else _last_version_before_deletion(pair, spelled, rows, typed)
+    for line in _not_asked_lines(pair):
+        click.echo(f"warning: {line}", err=True)
+    return spelled, at
 
 
 def _check_target(source: PathInMount, target: PathInMount, *, delete: bool) -> None:
@@ -216,21 +250,23 @@ def _require_room_or_warn(pair: VersionedPair, request: RestoreRequest, changes:
         later = sum(at > request.at for at in pair.versions)
         click.echo(f"What is overwritten is lost. Later versions that are deleted: {later}", err=True)
     elif refused := refuse_restore_without_room(
-        pair.reports.values(), changes["written_bytes"], destroys=destroys(changes)
+        pair.reports.values(), changes["written_bytes"], request.at, destroys=destroys(changes)
     ):
         raise RefusedError(refused)
 
 
-def _lines_of(changes: dict[str, Any], kinds: Iterable[str]) -> Iterable[str]:
-    for kind in (kind for kind in kinds if kind in changes["counts"]):
+def lines_of_changes(changes: dict[str, Any], headings: Mapping[str, str]) -> Iterable[str]:
+    """Yield the first names of each kind of change that has a heading."""
+    for kind in (kind for kind in headings if kind in changes["counts"]):
         count, listed = changes["counts"][kind], [one[1:] for one in changes["listed"] if one[0] == kind]
-        yield f"{PLANNED[kind]}: {count}"
-        yield from (f"  {_shown(path)}{why and f': {why}'}" for path, why in listed[:SHOWN_NAMES])
+        yield f"{headings[kind]}: {count}"
+        yield from (f"  {shown(path)}{why and f': {shown(why)}'}" for path, why in listed[:SHOWN_NAMES])
         if count > SHOWN_NAMES:
             yield f"  and {count - SHOWN_NAMES} more"
 
 
-def _changes_to_json(changes: dict[str, Any]) -> dict[str, object]:
+def changes_to_json(changes: dict[str, Any]) -> dict[str, object]:
+    """Return the keys of --json for the changes of a restore."""
     return {
         "counts": {kind: changes["counts"].get(kind, 0) for kind in PLANNED},
         "bytes": changes["written_bytes"],
@@ -240,15 +276,15 @@ def _changes_to_json(changes: dict[str, Any]) -> dict[str, object]:
 
 def _print_restored(pair: VersionedPair, path: str, at: int, changes: dict[str, Any]) -> None:
     part = "only a part of " if FAILED in changes["counts"] else ""
-    done = f"Restored {part}{_shown(path)} from the version of {format_time(at)}."
-    click.echo("\n".join((done, *_lines_of(changes, [FAILED]))))
-    if any(one.stopped_by for one in pair.reports.values()):
-        click.echo(
-            add_current_config_flag("Clients can still only read. To let them write: orchestrate versions resume")
-        )
+    done = f"Restored {part}{shown(path)} from the version of {format_time(at)}."
+    click.echo("\n".join((done, *lines_of_changes(changes, {FAILED: PLANNED[FAILED]}))))
+    if pair.is_stopped:
+        command = "ransomware end" if pair.kept else "versions resume"
+        click.echo(add_current_config_flag(f"Clients can still only read. To let them write: orchestrate {command}"))
 
 
-def _shown(path: str) -> str:
+def shown(path: str) -> str:
+    """Return a name that a client has chosen in a form that cannot steer a terminal."""
     return sanitize_text(path or ".") if path.isprintable() else ascii(path)
 
 
@@ -283,11 +319,12 @@ def restore(
 ) -> int:
     """Restore a file, a folder or a share, with owners and ACLs.
 
-    PATH begins with the name of a share or an export: files/letters/offer.odt
+    PATH begins with the name of a share or an export: files/letters/offer.odt. You can also paste it from Windows,
+    in single quotation marks.
 
     It shows what it will do, and asks. Before it overwrites anything, it takes a version. Users and passwords stay as they
     are. If the command is interrupted, type it again: it continues."""
-    config, settings = _read_versions_config(obj)
+    config, settings = read_versions_config(obj)
     source, target = parse_path(config, path), parse_path(config, path if to is None else to)
     if to is not None:
         _check_target(source, target, delete=delete)
@@ -295,16 +332,18 @@ def restore(
         parse_time(time)  # a mistake is reported before the nodes are asked
 
     async def compare() -> tuple[VersionedPair, RestoreRequest, dict[str, Any]]:
-        async with _open_pair(config) as pair:
-            at = version_at(pair.versions, time) if time else await _last_version_before_deletion(pair, source, path)
-            request = RestoreRequest(source, target, at, delete, discard_newer)
+        async with open_pair(config) as pair:
+            spelled, at = await _find_source(pair, source, path, time)
+            request = RestoreRequest(spelled, spelled if to is None else target, at, delete, discard_newer)
             return pair, request, await run_with_busy_notice("comparing the files", partial(request.compare, pair))
 
     pair, request, changes = anyio.run(compare)
     at = request.at
     count = sum(changes["counts"].get(kind, 0) for kind in (NEW, CHANGED, DELETED))
     if not (as_json and (only_plan or yes)):
-        click.echo("\n".join((f"From the version of {format_time(at)}:", *_lines_of(changes, PLANNED))), err=as_json)
+        click.echo(
+            "\n".join((f"From the version of {format_time(at)}:", *lines_of_changes(changes, PLANNED))), err=as_json
+        )
     if count:
         _require_room_or_warn(pair, request, changes)
     if count and not only_plan:
@@ -316,7 +355,7 @@ def restore(
             copy_back = partial(request.carry_out, settings=settings, plan=changes, show=partial(progress, "restoring"))
             changes = carry_out_job(obj, config, copy_back)
     if as_json:
-        click.echo(json.dumps({"done": not only_plan, "at": at, **_changes_to_json(changes)}))
+        click.echo(json.dumps({"done": not only_plan, "at": at, **changes_to_json(changes)}))
     elif not count:
         click.echo("Nothing is left that can be restored.")
     elif not only_plan:
@@ -353,7 +392,7 @@ def delete(obj: dict[str, Path | None], time: str | None, everything: bool, yes:
 
 
 async def _read_pair(config: Config) -> VersionedPair:
-    async with _open_pair(config) as pair:
+    async with open_pair(config) as pair:
         return pair
 
 
@@ -376,7 +415,7 @@ def resume(obj: dict[str, Path | None], yes: bool, as_json: bool) -> int:
     """Let clients write again, after a nearly full pool has stopped them.
 
     It deletes the oldest versions until the pools have room, also protected ones. So first restore what you need."""
-    config, _ = _read_versions_config(obj)
+    config, _ = read_versions_config(obj)
     pair = anyio.run(_read_pair, config)
     pools = [one.pool.use for one in pair.reports.values() if one.pool is not None]
     has_room = len(pools) == len(pair.reachable) and all(one.room() is Room.ENOUGH for one in pools)

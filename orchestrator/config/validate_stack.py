@@ -70,6 +70,8 @@ def stack_problems(config: Config) -> Iterator[str]:
         if node in config.quorum_only_nodes
     )
     yield from (f"samba.serve_on: no such node: {node}" for node in samba.serve_on if node not in config.node)
+    if samba.lost_client_seconds and not 60 <= samba.lost_client_seconds <= 7200:
+        yield f"samba.lost_client_seconds: 0, or 60 to 7200, was expected, found {samba.lost_client_seconds}"
     if not re.fullmatch(r"/[A-Za-z0-9_./-]*[A-Za-z0-9_]", samba.smb_conf):
         yield f"samba.smb_conf: an absolute path was expected, found {samba.smb_conf!r}"
     if not 0 <= corosync.fence_delay <= 60:

@@ -6,13 +6,15 @@ from collections.abc import Iterator
 
 from attrs import frozen
 
-STOP_WRITES, DELETE_VERSIONS = "stop-writes", "delete-versions"
+from states.model.when_full import WhenFull
+
 LIMITS = {
     "every_hours": (0, 168),
     "keep_hours": (1, 168),
     "keep_days": (0, 100),
     "keep_weeks": (0, 100),
     "protect_days": (0, 365),
+    "audit_days": (0, 3660),
 }
 
 
@@ -30,15 +32,31 @@ class VersionsSection:
     keep_weeks: int = 8
     """The same for weeks. Values: 0 to 100."""
     protect_days: int = 7
-    """If room runs short, only older versions are deleted. Values: days, 0 to 365."""
-    when_full: str = STOP_WRITES
-    """What happens if that is not enough. With `"delete-versions"`, clients can always write, and ransomware can push
-    out every good version. Values: `"stop-writes"`, `"delete-versions"`."""
+    """If room runs short, older versions are deleted early, and younger ones only when that is not enough. Values:
+    days, 0 to 365."""
+    when_full: str = WhenFull.GIVE_WAY.value
+    """What happens [if the pool is nearly full](versions.md#room). `"give-way"`: versions are deleted, but writes are
+    stopped to save the last one before [ransomware](ransomware.md). `"stop-writes"`: writes are stopped to save any
+    version of `protect_days`. `"delete-versions"`: writes are never stopped. Values: one of these."""
+    audit_days: int = 90
+    """For so long each node keeps [who has changed, moved or deleted which file](audit.md). 0: no such log is kept.
+    Values: days, 0 to 3660."""
+
+    @property
+    def stops_for_protected(self) -> bool:
+        """Whether writes are stopped without a sign of ransomware."""
+        return self.when_full == WhenFull.STOP_WRITES.value
+
+    @property
+    def wanted_seconds(self) -> int:
+        """How far back the versions are to reach."""
+        return 3600 * max(self.keep_hours, 24 * self.keep_days, 168 * self.keep_weeks)
 
     def problems(self) -> Iterator[str]:
         """Yield the mistakes in this section's values, each as `key: what was expected`."""
         for key, (least, most) in LIMITS.items():
             if not least <= getattr(self, key) <= most:
                 yield f"versions.{key}: {least} to {most} was expected, found {getattr(self, key)}"
-        if self.when_full not in (STOP_WRITES, DELETE_VERSIONS):
-            yield f'versions.when_full: "{STOP_WRITES}" or "{DELETE_VERSIONS}" was expected, found {self.when_full!r}'
+        if self.when_full not in (known := [one.value for one in WhenFull]):
+            expected = ", ".join(f'"{one}"' for one in known)
+            yield f"versions.when_full: one of {expected} was expected, found {self.when_full!r}"

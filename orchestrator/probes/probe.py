@@ -60,12 +60,13 @@ def _as_tuple(problems: Iterable[Problem]) -> tuple[Problem, ...]:
 class Answer:
     """What a probe has found. `silent`: nodes or resources of which the probe has learnt nothing. `unheard`: the same,
     without the nodes that had nothing to say. `activities`: work that is under way and is no problem, in words for
-    people."""
+    people. `figures`: JSON for the page, by its subject."""
 
     problems: tuple[Problem, ...] = field(default=(), converter=_as_tuple)
     silent: frozenset[str] = frozenset()
     unheard: frozenset[str] = Factory(lambda self: self.silent, takes_self=True)
     activities: tuple[str, ...] = ()
+    figures: Mapping[str, object] = Factory(dict)
 
 
 @frozen

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 
 import anyio
 from attrs import define, evolve, field
@@ -27,7 +27,8 @@ RETRY_SECONDS = 20.0
 
 @define(eq=False)
 class ProbeAlarms(WithoutCounts):
-    """A listener with the alarms of one probe. `failure`: the alarm that the probe itself fails."""
+    """A listener with the alarms of one probe. `failure`: the alarm that the probe itself fails. `figures`: of its last
+    answer."""
 
     name: str
     config: Config
@@ -36,6 +37,7 @@ class ProbeAlarms(WithoutCounts):
     make_question: MakeQuestion
     lasting: LastingProblems
     failure: Problem | None = None
+    figures: Mapping[str, object] = field(factory=dict)
     _failures: int = 0
     _snapshot: ClusterSnapshot | None = None
     _applies: bool = True
@@ -85,7 +87,7 @@ class ProbeAlarms(WithoutCounts):
         if self.rule.only_at_rest and (snapshot.repairing or any(holder for _, holder in snapshot.leases)):
             return
         answer = await self.ask(evolve(self.make_question(snapshot.facts), raised=self.lasting.alarms))
-        self.failure, self._failures = None, 0
+        self.failure, self._failures, self.figures = None, 0, answer.figures
         if self._applies:
             found = self.rule.without_excused(answer.problems, self.config, (self._snapshot or snapshot).facts)
             self.lasting.take_answer(found, answer.silent, anyio.current_time())

@@ -28,6 +28,7 @@ from orchestrator.run.journal import Journal, Record
 from orchestrator.supervisor.listeners.protocols import (
     ListenerThatHandsOver,
     ListenerWithAlarms,
+    ListenerWithFigures,
     ListenerWithVerifyResults,
     SnapshotListener,
 )
@@ -147,6 +148,7 @@ class Supervisor:
     _repair_count: int = 0
     _news: anyio.Event = field(factory=anyio.Event)
     _policies: RepairPolicies = field(init=False)
+    _with_figures: list[ListenerWithFigures] = field(init=False)
     _alarming: list[ListenerWithAlarms] = field(init=False)
     _verifying: list[ListenerWithVerifyResults] = field(init=False)
     _timer: AlarmTimer = field(init=False)
@@ -157,6 +159,7 @@ class Supervisor:
         self._policies = RepairPolicies(section.policy, section.resources, section.layers)
         self._timer = AlarmTimer(self._policies)
         self.listeners = (*self.listeners, RebootNoteKeeper(self.remote.transport))
+        self._with_figures = [one for one in self.listeners if isinstance(one, ListenerWithFigures)]
         self._alarming = [one for one in self.listeners if isinstance(one, ListenerWithAlarms)]
         self._verifying = [one for one in self.listeners if isinstance(one, ListenerWithVerifyResults)]
         self._checker = ServiceChecker(
@@ -365,6 +368,7 @@ class Supervisor:
             repairing=self._repairing is not None,
             counts=counts,
             verified=verified,
+            figures={key: value for one in self._with_figures for key, value in one.figures.items()},
             stalls=(*snapshot.stalls, *map(self._pause_by_settable_clock, self._checker.silences)),
             failing_since=self._by_settable_clock(self._checker.failing_since),
             checks_passed_at=self._by_settable_clock(self._checker.passed_at),

@@ -63,6 +63,10 @@ class ProblemKind:
     """Its advice is the next step, whatever the plan says."""
     only_leader_knows: bool = False
     """No look shows it, so the leading supervisor notes it on the nodes for the other outputs."""
+    is_private: bool = False
+    """Its evidence can name people or files, so the page shows that only after a login."""
+    fails_status: bool = False
+    """Clients cannot work until a person has decided, so `status` does not end with 0."""
 
 
 @frozen

@@ -107,7 +107,8 @@ class ClusterSnapshot:
     newest of its DRBD's events that is in `facts` (ISO 8601). `verified`: of each resource the last verify that came to
     its end. `silent`: a node whose sign of life is overdue, and when it fell silent. `gave_up`: a node, and when its
     DRBD last gave up a silent peer. `failing_since`: when the checks of a service began to fail. `checks_passed_at`:
-    when they last passed. `stalls`: the last times at which a node stood still, or a service's address was silent."""
+    when they last passed. `stalls`: the last times at which a node stood still, or a service's address was silent.
+    `figures`: what the probes have found for the page."""
 
     cluster: str
     at: float
@@ -133,6 +134,7 @@ class ClusterSnapshot:
     checks_passed_at: float | None = None
     unseen_changes: tuple[UnseenChange, ...] = ()
     repairing: bool = False
+    figures: Mapping[str, object] = Factory(dict)
 
     @cached_property
     def health(self) -> Assessment:

@@ -13,12 +13,22 @@ from states.abilities.versions.layout import (
     pool_layout,
     why_not_convertible,
 )
-from states.abilities.versions.problems import GuardReport, NamedPool, pool_problem, version_problems
+from states.abilities.versions.problems import GuardReport, NamedPool, pool_problem, stopped_problem, version_problems
+from states.abilities.versions.reach import describe_reach, reach_problem
 from states.abilities.versions.room import DAY_SECONDS as DAY
-from states.abilities.versions.room import MIB, GuardAction, PoolUse, Room, choose_guard_action, parse_pool_status
+from states.abilities.versions.room import (
+    MIB,
+    GuardAction,
+    PoolUse,
+    Room,
+    Snapshots,
+    choose_guard_action,
+    parse_pool_status,
+)
 from states.abilities.versions.schedule import expired_versions, is_due
 from states.abilities.versions.take import choose_trim, nodes_for_version, refuse_restore_without_room
 from states.model.problem import Severity
+from states.model.when_full import WhenFull
 from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, OLD, ONE, OTHER, RECENT, report, use
 
 
@@ -55,6 +65,10 @@ def test_the_kernels_status_is_read():
         parse_pool_status(128, "0 0/0 0/0 - rw")
 
 
+def chosen_action(room, versions, policy, **more):
+    return choose_guard_action(room, Snapshots(versions, **more), NOW, 7, WhenFull(policy))
+
+
 @pytest.mark.parametrize(
     ("room", "versions", "more", "action"),
     [
@@ -63,17 +77,73 @@ def test_the_kernels_status_is_read():
         (Room.LOW, [RECENT, NEWEST], {}, GuardAction()),
         (Room.LOW, [OLD], {}, GuardAction()),
         (Room.LOW, [OLD, NEWEST], {"in_use": OLD}, GuardAction()),
+        (Room.LOW, [RECENT, NEWEST], {"backup_at": NOW}, GuardAction(ends_backup=True)),
         (Room.SHORT, [OLD, NEWEST], {}, GuardAction(OLD, stop_writes=True)),
         (Room.SHORT, [RECENT, NEWEST], {}, GuardAction(stop_writes=True)),
-        (Room.SHORT, [RECENT, NEWEST], {"may_stop": False}, GuardAction(RECENT, is_loss=True)),
         (Room.LAST, [RECENT, NEWEST], {}, GuardAction(RECENT, is_loss=True, stop_writes=True)),
         (Room.LAST, [RECENT, NEWEST], {"in_use": RECENT}, GuardAction(NEWEST, is_loss=True, stop_writes=True)),
         (Room.LAST, [RECENT], {"in_use": RECENT}, GuardAction(RECENT, is_loss=True, stop_writes=True)),
         (Room.LAST, [], {}, GuardAction()),
     ],
 )
-def test_the_guard(room, versions, more, action):
-    assert choose_guard_action(room, versions, NOW, 7, **{"may_stop": True, **more}) == action
+def test_the_guard_that_stops_writes(room, versions, more, action):
+    assert chosen_action(room, versions, "stop-writes", **more) == action
+
+
+@pytest.mark.parametrize(
+    ("room", "versions", "more", "action"),
+    [
+        (Room.LOW, [OLD, RECENT, NEWEST], {}, GuardAction(OLD)),
+        (Room.LOW, [OLD, RECENT, NEWEST], {"expired": {RECENT}}, GuardAction(RECENT)),
+        (Room.LOW, [RECENT, NEWEST], {"backup_at": NOW}, GuardAction()),
+        (Room.SHORT, [RECENT, NEWEST], {}, GuardAction(RECENT)),
+        (Room.SHORT, [NEWEST], {}, GuardAction(NEWEST)),
+        (Room.SHORT, [RECENT, NEWEST], {"backup_at": NOW}, GuardAction(RECENT)),
+        (Room.SHORT, [RECENT, NEWEST], {"backup_at": OLD}, GuardAction(ends_backup=True)),
+        (Room.SHORT, [], {"backup_at": NOW}, GuardAction(ends_backup=True)),
+        (Room.LAST, [NEWEST], {"backup_at": OLD}, GuardAction(NEWEST, ends_backup=True)),
+        (Room.LOW, [RECENT, NEWEST], {"kept": {RECENT}}, GuardAction(NEWEST)),
+        (Room.SHORT, [OLD, NEWEST], {"kept": {OLD}}, GuardAction(NEWEST)),
+        (Room.SHORT, [OLD], {"kept": {OLD}, "backup_at": NOW}, GuardAction(ends_backup=True)),
+        (Room.SHORT, [OLD], {"kept": {OLD}}, GuardAction(stop_writes=True)),
+        (Room.LAST, [OLD], {"kept": {OLD}}, GuardAction(OLD, is_loss=True, stop_writes=True)),
+    ],
+)
+def test_the_guard_that_gives_way(room, versions, more, action):
+    assert chosen_action(room, versions, "give-way", **more) == action
+
+
+def test_a_guard_that_may_never_stop_writes_deletes_the_kept_version_last():
+    for versions, victim in (([OLD, NEWEST], NEWEST), ([OLD], OLD)):
+        assert chosen_action(Room.SHORT, versions, "delete-versions", kept={OLD}) == GuardAction(victim, is_loss=True)
+
+
+@pytest.mark.parametrize(
+    ("found", "words"),
+    [
+        (report(), None),
+        (report(gave_way=((RECENT, NOW - HOUR),)), "have given way"),
+        (report(gave_way=((NOW - 20 * DAY, NOW - 8 * DAY),)), None),
+        (report(gave_way=((NOW - 60 * DAY, NOW),)), None),
+        (report(pool=use(20), versions=(OLD,)), "within a week"),
+        (report(pool=use(45), versions=(OLD,)), None),
+        (report(pool=use(12), versions=(NOW - 50 * DAY,)), None),
+    ],
+)
+def test_the_owner_is_told_if_versions_reach_less_far_than_asked(found, words):
+    problem = reach_problem("r0", [found], NOW, 56 * DAY)
+    assert problem is None if words is None else words in problem.what
+
+
+def test_versions_that_one_node_lacks_are_counted():
+    said = describe_reach([report(versions=(OLD, NEWEST)), report(OTHER)], NOW)
+    assert said == "Versions reach back 8 days. Only one node has 1 of the 2"
+
+
+def test_a_stop_names_the_files_that_were_being_written():
+    stopped = report(stopped_by=OTHER, cut=(("files/office/mail.pst", "anna at 10.0.0.7"),))
+    assert "'office/mail.pst' (anna at 10.0.0.7)" in stopped_problem("r0", [stopped]).evidence
+    assert stopped_problem("r0", [report()]) is None
 
 
 def test_a_year_of_hourly_versions_stays_below_fifty_and_reaches_back_seven_weeks():
@@ -135,10 +205,12 @@ def test_a_pool_without_a_guard_is_named_by_what_fills():
     ("found", "codes"),
     [
         (report(), []),
-        (report(pool=use(8)), ["thin-pool-full"]),
+        (report(pool=use(8)), []),
+        (report(pool=use(8), writable_bytes=3 * GIB), ["thin-pool-full"]),
+        (report(audit_failure="full"), ["audit-failed"]),
         (GuardReport(ONE, is_inactive=True), []),
         (GuardReport(ONE, is_inactive=True, activation_failure="damaged"), ["thin-pool-inactive"]),
-        (report(pool=use(4), stopped_by=OTHER), ["writes-stopped"]),
+        (report(pool=use(4), stopped_by=OTHER, writable_bytes=0), []),
         (report(pool=use(0.5), versions=(), lost_at=NOW - HOUR), ["thin-pool-full", "versions-lost"]),
         (report(lost_at=NOW - 2 * DAY), []),
         (GuardReport(ONE, take_failure="refused"), ["no-new-versions"]),
@@ -179,20 +251,20 @@ def test_a_node_without_room_or_guard_is_left_out_and_stopped_writes_refuse():
     assert "guard does not run" in chosen().evidence
 
 
-def test_trimming_waits_for_a_new_day_both_nodes_and_much_to_gain():
+def test_trimming_waits_for_both_nodes_and_something_to_gain():
     both, one = {ONE: "", OTHER: ""}, {ONE: "", OTHER: "it cannot be reached"}
-    assert choose_trim([report()], both, 20 * GIB, NOW) is True
-    assert choose_trim([report()], both, 35 * GIB, NOW) is False
-    assert choose_trim([report()], both, 20 * GIB, NOW - 1) is False
-    assert choose_trim([report()], one, 20 * GIB, NOW) is False
-    assert "trimmed first" in choose_trim([report(last=None)], one, 20 * GIB, NOW).evidence
+    assert choose_trim([report()], both, 200 * MIB) is True
+    assert choose_trim([report()], both, MIB) is False
+    assert choose_trim([report()], one, 20 * GIB) is False
+    assert "trimmed first" in choose_trim([report(last=None)], one, 20 * GIB).evidence
 
 
-def test_a_restore_needs_room_in_both_pools():
+def test_a_restore_needs_room_in_both_pools_unless_older_versions_can_give_way():
     reports = [report(), report(OTHER, use(7))]
-    assert refuse_restore_without_room(reports, GIB, destroys=True) is None
-    assert OTHER in refuse_restore_without_room(reports, 3 * GIB, destroys=False).evidence
-    assert refuse_restore_without_room([report(stopped_by=OTHER)], 1, destroys=True)
+    assert refuse_restore_without_room(reports, GIB, NEWEST, destroys=True) is None
+    assert OTHER in refuse_restore_without_room(reports, 3 * GIB, NEWEST, destroys=False).evidence
+    assert refuse_restore_without_room([report(pool=use(7), versions=(OLD,))], 3 * GIB, NEWEST, destroys=True) is None
+    assert refuse_restore_without_room([report(stopped_by=OTHER)], 1, NEWEST, destroys=True)
 
 
 FUTURE = NOW + 365 * DAY
@@ -217,7 +289,7 @@ def test_a_loss_of_the_future_is_no_alarm_for_ever():
 
 
 def test_a_version_of_the_future_stays_and_takes_no_place_from_the_others():
-    assert choose_guard_action(Room.LOW, [OLD, FUTURE], NOW, 7, may_stop=True) == GuardAction()
+    assert chosen_action(Room.LOW, [OLD, FUTURE], "give-way") == GuardAction()
     assert expired_versions([OLD, RECENT, FUTURE], NOW, 1, 0, 0) == [OLD]
     assert expired_versions([OLD, RECENT, FUTURE], NOW, 1, 2, 0) == []
     assert expired_versions([OLD, RECENT, NEWEST], 0, 1, 0, 0) == []  # a clock that has lost its time

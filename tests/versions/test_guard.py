@@ -10,6 +10,7 @@ from unittest.mock import AsyncMock, Mock
 
 import anyio
 import pytest
+from attrs import evolve
 
 from orchestrator.abilities.versions import guard, on_node, places, take, writers
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
@@ -17,6 +18,7 @@ from orchestrator.abilities.versions.store import NodeError, ThinVolume, Version
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
 from states.abilities.versions.room import DAY_SECONDS as DAY
+from tests.ransomware.files_support import use_records_in
 from tests.support.jobs import UnrecordedJob
 from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, ONE, OTHER, report, use
 
@@ -37,7 +39,12 @@ def store(tmp_path, monkeypatch):
     monkeypatch.setattr(writers, "_smbd_processes", tuple)
     for module in (guard, writers):
         monkeypatch.setattr(module, "run", Mock())
-    monkeypatch.setattr(guard, "NODE_FOLDER", tmp_path)
+    use_records_in(tmp_path, monkeypatch)
+    monkeypatch.setattr(guard, "run_on_peer", Mock())
+    monkeypatch.setattr(guard, "CLOCK_DOUBTED_FILE", tmp_path / "clock-doubted")
+    monkeypatch.setattr(guard, "backup_snapshot_time", Mock(return_value=None))
+    monkeypatch.setattr(writers, "install_free_room_program", Mock())
+    monkeypatch.setattr(guard.VersionCheck, "may_give_way", Mock(return_value=True))
     monkeypatch.setattr(guard, "notify", Mock())
     monkeypatch.setattr(guard, "unwritten_bytes", lambda: 0)
     monkeypatch.setattr(guard, "mount_points", lambda: {"/files"})
@@ -83,7 +90,7 @@ def test_lost_versions_are_reported_with_a_full_root_file_system(store, monkeypa
     for path in (places.LOST_FILE, places.STOPPED_FILE):
         path.with_name(f".{path.name}.new").mkdir()  # so that it cannot be written
     store.read_volume.return_value, store.active_versions.return_value = volume(use(0.5)), [int(time.time())]
-    said = turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)
+    said = turn(guard.Guard(evolve(SETTINGS, rules=VersionsSection(when_full="stop-writes")), ONE, store), monkeypatch)
     assert said["lost_at"] is not None
     assert said["own_failure"].startswith("writes cannot be stopped")
 
@@ -127,6 +134,8 @@ def taken_at(monkeypatch, reports, **more):
     async def call(_what, word, *_arguments, **_limits):
         if word == "trim":
             raise StepFailedError("fstrim: the discard operation is not supported")
+        if word == "freed_bytes":
+            return f"{GIB}\n"
         return f"{NOW + 60}\n{GIB} /files\n"
 
     answers = {one.node: SimpleNamespace(report=one) for one in reports}
@@ -196,3 +205,43 @@ def test_an_expired_version_waits_for_writing_clients_for_a_day(store, monkeypat
     assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
     assert [call.args for call in store.remove.call_args_list] == [(first + 1,)] * is_deleted
     assert store.mount.call_count == 3 - is_deleted
+
+
+def test_a_version_gives_way_without_a_stop_and_is_named(store, monkeypatch):
+    at = int(time.time()) - HOUR
+    store.read_volume.return_value, store.active_versions.return_value = volume(use(4)), [at]
+    said = turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)
+    store.release.assert_called_once_with(at)
+    assert (said["stopped_by"], said["lost_at"], [one[0] for one in said["gave_way"]]) == ("", None, [at])
+
+
+def test_a_version_that_was_not_compared_stays_until_the_last_moment(store, monkeypatch):
+    guard.VersionCheck.may_give_way.return_value = False
+    store.active_versions.return_value = [int(time.time())]
+    for free, deletions in ((4, 0), (0.5, 1)):
+        store.read_volume.return_value = volume(use(free))
+        turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)
+        assert store.release.call_count == deletions
+
+
+def test_clients_see_the_room_before_a_stop(store, monkeypatch):
+    store.mounted_versions.return_value, store.read_volume.return_value = [int(time.time())], volume(use(20))
+    assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["writable_bytes"] is None
+    one = guard.Guard(evolve(SETTINGS, rules=VersionsSection(when_full="stop-writes")), ONE, store)
+    for _ in range(2):
+        assert turn(one, monkeypatch)["writable_bytes"] == 15 * GIB
+    assert (places.ROOM_FILE.read_text(), one.protection.limits_room) == (f"{15 << 20}\n", True)
+
+
+@pytest.mark.parametrize("cause", ["jump", "told"])
+def test_no_version_expires_by_a_clock_that_is_in_doubt(store, monkeypatch, cause):
+    now = int(time.time())
+    store.list_snapshots.return_value = [now - 3, now - 2, now - 1], []
+    if cause == "jump":
+        one = guard.Guard(SETTINGS, ONE, store)
+    monkeypatch.setattr(guard.time, "time", lambda: now + 365 * DAY)
+    if cause == "told":
+        guard.CLOCK_DOUBTED_FILE.touch()
+        one = guard.Guard(SETTINGS, ONE, store)
+    assert turn(one, monkeypatch)["own_failure"] == ""
+    store.remove.assert_not_called()

@@ -171,4 +171,4 @@ def test_missed_versions_are_no_alarm_after_a_boot_or_while_no_version_can_reach
     behind = report(OTHER, versions=(), last=None)
     assert not problems_of(monkeypatch, behind, uptime=600)
     assert not problems_of(monkeypatch, behind, load(HERE / "syncing").facts)
-    assert [key for key, _ in problems_of(monkeypatch, evolve(behind, stopped_by=OTHER))] == ["writes-stopped:r0"]
+    assert not problems_of(monkeypatch, evolve(behind, stopped_by=OTHER))

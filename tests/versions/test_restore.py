@@ -30,6 +30,7 @@ from orchestrator.errors import ConfigError, StepFailedError
 from states.abilities.versions.problems import GuardReport, NamedPool
 from states.abilities.versions.room import DAY_SECONDS as DAY
 from states.abilities.versions.room import PoolUse
+from tests.ransomware.files_support import use_records_in
 from tests.support.jobs import UnrecordedJob, site_of
 from tests.support.stack_cluster import loaded
 
@@ -56,9 +57,10 @@ def office(tmp_path, monkeypatch):
     version = places.version_folder("files", AT)
     settings = GuardSettings(guard_settings(config).rules, {}, (VersionedMount("files", str(mount)),))
     commands = on_node.Commands(settings, Mock(mounted_versions=lambda: [AT]))
-    pair = Mock(versions=[AT], reports={"nas01": REPORT})
+    pair = Mock(versions=[AT], reports={"nas01": REPORT}, not_asked=[], is_stopped=False, kept=frozenset())
+    pair.serving_node.return_value = "nas01"
     found = SimpleNamespace(old=version / "a/office", now=mount / "a/office", pair=pair, settings=settings)
-    found.taken = Mock(return_value=None)
+    found.taken, found.held = Mock(return_value=None), {}
     for top in (found.old, found.now):
         (top / "Briefe").mkdir(parents=True)
         (top / "Briefe/Angebot Müller.odt").write_text("first")
@@ -68,22 +70,24 @@ def office(tmp_path, monkeypatch):
     async def open_pair(_config):
         yield pair
 
-    async def run_on_node(_transport, _node, _what, word, _progress=None, _then=None, reword=str, **request):
+    async def run_on_node(_transport, _node, what, word, _progress=None, _then=None, reword=str, **request):
         try:
             return json.loads(json.dumps(getattr(commands, word)(**json.loads(json.dumps(request)))))
         except (NodeError, OSError) as error:
             said = f"{error.filename}: {error.strerror}" if isinstance(error, OSError) else str(error)
-            raise StepFailedError(f"seen: {reword(said)}") from error
+            raise StepFailedError(f"could not {what}. seen: {reword(said)}") from error
 
     async def take_version(*_):
         return found.taken()
 
     monkeypatch.setattr(on_node, "mount_points", lambda: {str(mount), str(version)})
     monkeypatch.setattr(on_node, "PoolWatch", Mock())
+    monkeypatch.setattr(on_node, "FileHolders", lambda _: Mock(holder_of=lambda path: found.held.get(path, "")))
+    use_records_in(tmp_path, monkeypatch)
     for name in ("run", "resource", "sys"):  # `sync`, and the limits of this process
         monkeypatch.setattr(on_node, name, Mock() if name == "run" else Mock(getrlimit=lambda _: (0, 0)))
     monkeypatch.setattr(cli, "read_config", lambda _: config)
-    monkeypatch.setattr(cli, "_open_pair", open_pair)
+    monkeypatch.setattr(cli, "open_pair", open_pair)
     monkeypatch.setattr(cli, "carry_out_job", lambda _, __, job, **___: anyio.run(job, site_of(config, None)))
     pair.history_of = partial(VersionedPair.history_of, pair)
     for module in (restore_job, versioned_pair):
@@ -111,7 +115,7 @@ def test_the_version_that_a_restore_takes_first_does_not_expire_the_one_to_resto
     def removed_by_guard():
         listed = [AT - 7200, AT - 3600, AT, int(time.time())]
         store = Mock(list_snapshots=lambda: (listed, []), is_released=lambda _: False, active_versions=list)
-        store.writes_per_second.return_value = 0
+        store.writes_per_second.return_value, store.mounted_versions = 0, list
         guard.Guard(office.settings, "nas01", store)._tidy()
         return [call.args[0] for call in store.remove.call_args_list]
 
@@ -225,19 +229,9 @@ def test_the_plan_knows_that_a_folder_above_has_become_a_file(office):
         restore("office/2029/May/bill", "--plan")
 
 
-@pytest.mark.parametrize(
-    ("path", "hint"),
-    [
-        ("office/briefe/angebot müller.ODT", "Briefe/Angebot Müller.odt"),
-        ("office/Briefe/Angebot Mu\u0308ller.odt", "Angebot Müller.odt"),
-        ("office/Briefe\\Angebot Müller.odt", "Briefe/Angebot Müller.odt"),
-    ],
-)
-def test_a_name_that_only_windows_would_find_is_not_called_missing(office, path, hint):
-    with pytest.raises(StepFailedError, match=f"spelled '{hint}'"):
-        typed("list", path)
-    with pytest.raises(StepFailedError, match=f"spelled '{hint}'"):
-        restore(path, "--plan")
+@pytest.mark.parametrize("path", ["office/briefe/angebot müller.ODT", "office/Briefe\\Angebot Mu\u0308ller.odt"])
+def test_a_name_that_only_windows_would_find_is_not_called_missing(office, path):
+    assert "5 bytes" in typed("list", path).output
 
 
 def test_odd_and_missing_names_are_taken_as_they_are(office):
@@ -247,12 +241,6 @@ def test_odd_and_missing_names_are_taken_as_they_are(office):
         assert restore(f"office/{name}/", "--yes").return_value == 0
         assert (office.now / name).read_text() == name
     assert typed("list", "office/Briefe/never").output.split() == ["now", "missing"]
-
-
-@pytest.mark.parametrize("path", ["office\\Briefe", "\\\\nas\\office\\Briefe", "Z:\\Briefe"])
-def test_a_path_from_windows_is_answered_with_the_right_form(office, path):
-    with pytest.raises(ConfigError, match="with slashes"):
-        typed("list", path)
 
 
 def test_a_full_disk_is_named_also_if_the_call_had_only_a_descriptor(office, tmp_path, monkeypatch, capsys):
@@ -327,3 +315,51 @@ def test_in_a_large_folder_only_neighbours_are_compared(office, monkeypatch, num
         (office.now / "Briefe" / f"{one}-invoice").touch()
     assert f"similar:\n  office/Briefe/{number}-invoice\n" in typed("list", f"office/Briefe/{number}-invoise").output
     assert len(compare.call_args.args[1]) == 10
+
+
+@pytest.mark.parametrize(
+    "pasted",
+    [
+        r"\\nas\Office\Briefe\Angebot Müller.odt",
+        r'"\\10.0.0.50\office\briefe\angebot müller.odt"',
+        "\u202a" + r"Z:\Briefe\Angebot Müller.odt",
+        r"\\?\UNC\nas\office\@GMT-2030.05.17-14.00.00\Briefe\Angebot Müller.odt",
+        r"office\Briefe\Angebot Müller.odt",
+        "smb://nas/Office/Briefe/Angebot%20Mu%CC%88ller.odt",
+        "//nas/office/Briefe/Angebot Müller.odt",
+        "/srv/files/a/office/Briefe/Angebot Müller.odt",
+    ],
+)
+def test_a_path_is_taken_as_a_client_shows_it(office, pasted):
+    (office.now / "Briefe/Angebot Müller.odt").unlink()
+    assert typed("restore", pasted, "--yes").return_value == 0
+    assert os.listdir(office.now / "Briefe") == ["Angebot Müller.odt"]  # noqa: PTH208 - the names alone
+
+
+def test_a_path_whose_backslashes_the_shell_has_taken_is_named_as_such(office):
+    with pytest.raises(ConfigError, match="single quotation marks"):
+        restore(r"\nasofficeBriefe")
+
+
+def test_a_file_that_is_open_is_left_alone_and_its_holder_is_named(office):
+    for name in ("Angebot Müller.odt", "new"):
+        (office.now / "Briefe" / name).write_text("hers")
+        office.held[f"a/office/Briefe/{name}"] = "anna at 10.0.0.7"
+    (office.old / "other").write_text("back")
+    said = restore("office", "--delete", "--yes")
+    assert (said.return_value, said.output.count("anna at 10.0.0.7 has it open")) == (4, 4)
+    assert [one.read_text() for one in (*(office.now / "Briefe").iterdir(), office.now / "other")] == [
+        "hers",
+        "hers",
+        "back",
+    ]
+
+
+def test_a_node_that_was_not_asked_is_named(office):
+    office.pair.not_asked = ["nas02"]
+    with pytest.raises(ConfigError, match=r"no version on nas01 has office/x\.\n  nas02 could not be asked"):
+        typed("restore", "office/x")
+
+
+def test_a_time_that_no_calendar_has_is_listed():
+    assert [format_time(at) for at in (910e9, -910e9)] == ["after the year 9999", "before the year 1"]

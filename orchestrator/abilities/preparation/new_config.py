@@ -213,6 +213,7 @@ def remarks_on(pair: NewPair) -> Iterator[str]:
             yield f"{server.node} shows no watchdog, so the kernel's softdog is used: orchestrate explain witness"
     if pair.has_versions:
         yield "[versions] keeps previous versions in a fifth of each disk, and slows writes down: orchestrate explain versions"
+        yield "For 90 days the servers keep who has changed or deleted which file. To turn that off: orchestrate explain audit"
     if pair.both_serve:
         yield "The second server begins to serve when the first copy has ended. Until then the other one has both addresses."
     if pair.both_serve and any(one.is_virtual for one in pair.servers):

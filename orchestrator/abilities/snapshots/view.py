@@ -270,7 +270,7 @@ async def _explaining_a_full_pool(chosen: BackupNode, disks: list[SnapshotDisk])
     except StepFailedError as error:
         pools = " or ".join(sorted({disk.pool for disk in disks if disk.pool}))
         if pools and await chosen.call("finish the backup", "ended_by_full_pool"):
-            seen = f"the thin pool {pools} was {FULL_POOL_PERCENT} % full, so {chosen.node} removed the snapshot"
+            seen = f"the thin pool {pools} was nearly full, so {chosen.node} removed the snapshot"
             raise failure("The backup is not complete", seen, "enlarge the pool with lvextend") from error
         raise
 

@@ -52,6 +52,7 @@ guard() {
 
 pool_is_full() { # a full pool would stop the copy, too. Device mapper is asked, because lvs reads every disk
 	[ -r "$notes/pools" ] || return
+	[ ! -e "$notes/give-way" ] || return 0 # the guard of the versions needs the room
 	while read -r pool; do dmsetup status --noflush "$pool-tpool"; done <"$notes/pools" | awk -F '[ /]' -v most="$pool_limit" '
 		$6 > 0 && (100 * $5 >= most * $6 || 100 * $7 >= most * $8) { full = 1 }
 		END { exit !full }'

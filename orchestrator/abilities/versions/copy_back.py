@@ -12,7 +12,7 @@ import os
 import stat
 import threading
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
 from typing import Protocol
 
@@ -129,7 +129,9 @@ def _is_untouched(old: os.stat_result, now: os.stat_result) -> bool:
 class CopyBack:
     """Restores files from a version into the mounted file system. `old_top`, `top`: the open top folders of the version
     and of the mount. `deletes`: also delete what the version lacks. `room`: None to change nothing, and only count the
-    changes. `only_adds`: overwrite nothing, because no version would keep it."""
+    changes. `only_adds`: overwrite nothing, because no version would keep it. `holder_of`: returns who has a
+    path open, or "".
+    """
 
     old_top: int
     top: int
@@ -137,6 +139,7 @@ class CopyBack:
     room: RoomWatch | None
     on_progress: Callable[[Changes], None]
     only_adds: bool = False
+    holder_of: Callable[[str], str] = lambda _: ""
     changes: Changes = Factory(Changes)
     _first_names: dict[int, Names] = Factory(dict)  # of files with several names, by their inode in the version
     _threads: SideBySide = Factory(lambda self: SideBySide(THREADS if self.room else 0), takes_self=True)
@@ -164,6 +167,31 @@ class CopyBack:
         if self.room is not None:
             self.changes.listed.sort(key=lambda change: change[1].split("/"))
         return self.changes
+
+    def restore_each(self, paths: Sequence[Names]) -> None:
+        """Restore each of these paths to its own place. Raises as `run`."""
+        for folder in dict.fromkeys(names[:-1] for names in paths):
+            with self._noting_failure(folder):
+                self._make_missing_folders(folder)
+
+        def restore(path: str) -> None:
+            names = tuple(path.split("/"))
+            with folder_at(self.old_top, names[:-1]) as old_folder, folder_at(self.top, names[:-1]) as folder:
+                if old_folder is not None and (folder is not None or self.room is None):
+                    self._restore(old_folder, names[-1], folder, names[-1], names)
+
+        self._threads.for_each(map("/".join, paths), restore)
+
+    def remove_each(self, paths: Iterable[Names]) -> None:
+        """Delete each of these files. Raises as `run`."""
+
+        def remove(path: str) -> None:
+            names = tuple(path.split("/"))
+            with folder_at(self.top, names[:-1]) as folder:
+                if folder is not None:
+                    self._delete(folder, names[-1], names)
+
+        self._threads.for_each(map("/".join, paths), remove)
 
     def _make_missing_folders(self, names: Names) -> None:
         for depth, name in enumerate(names, 1):
@@ -193,7 +221,10 @@ class CopyBack:
                 raise
             self.changes.add(FAILED, names, error.strerror or str(error))
 
-    def _before_overwriting(self) -> None:
+    def _before_overwriting(self, names: Names = ()) -> None:
+        """`names`: of a file. Its holder's next write would mix both contents."""
+        if names and (holder := self.holder_of("/".join(names))):
+            raise OSError(errno.EBUSY, f"{holder} has it open")
         if self.only_adds:
             raise FileExistsError(errno.EEXIST, "it has changed since the files were compared")
 
@@ -228,6 +259,7 @@ class CopyBack:
         with self._noting_failure(names), folder_at(above, [name]) as folder:
             for inner in self._names_in(folder) if folder is not None else ():
                 self._delete(folder or 0, inner, (*names, inner))
+            self._before_overwriting(names if folder is None else ())
             self._remove_name(above, name)
             self.changes.add(DELETED, names)
 
@@ -298,7 +330,7 @@ class CopyBack:
             file = status_of(folder, first[-1])
             if now is None or file is None or now.st_ino != file.st_ino:
                 if now is not None:
-                    self._before_overwriting()
+                    self._before_overwriting(names)
                 if self.room is not None and above is not None:
                     if folder is None:
                         return False
@@ -325,7 +357,7 @@ class CopyBack:
                 )
                 if is_alike and not any(_differing_runs(old, file)):
                     return
-                self._before_overwriting()
+                self._before_overwriting(names)
                 # whoever has put another file here may still have it open, and must not get the old content through it
                 if (was.st_ino, was.st_uid) != (found.st_ino, found.st_uid) or found.st_nlink > was.st_nlink:
                     stack.close()

@@ -5,10 +5,12 @@ from __future__ import annotations
 import re
 
 from orchestrator.abilities.preparation.section import LOGICAL_VOLUME
+from orchestrator.abilities.ransomware.places import share_file
 from orchestrator.abilities.versions import places
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
 from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
+from orchestrator.config.validate_shares import option_id
 from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.text.read_shell_scripts import read_scripts
 
@@ -42,7 +44,8 @@ def guard_settings(config: Config) -> GuardSettings | None:
         if one.resource == resource
     ]
     volumes = {node: volume_of_disk(config.backing_disk_of(resource, node)) for node in config.storage_nodes}
-    return GuardSettings(config.versions, volumes, tuple(mounts))
+    lists = tuple(dict.fromkeys(map(_own_invalid_users, config.share.values())))
+    return GuardSettings(config.versions, volumes, tuple(mounts), resource, lists, config.samba.smb_conf)
 
 
 def guard_files(config: Config) -> dict[str, str]:
@@ -61,6 +64,11 @@ def shadow_copy_lines(config: Config, share: ShareSection) -> tuple[str, ...]:
     return f"shadow:snapdir = {folder}", f"shadow:mountpoint = {config.mount_of(share)}", "shadow:sort = desc"
 
 
-def stopping_lines(config: Config) -> tuple[str, ...]:
-    """The last lines of each share. Samba skips the file while it is missing."""
-    return () if config.versions is None else (f"include = {places.STOPPED_FILE}",)
+def stopping_lines(config: Config, share: ShareSection) -> tuple[str, ...]:
+    """The last lines of a share: they lock one client out, or stop all. Samba skips a file while it is missing."""
+    files = share_file(_own_invalid_users(share)), places.STOPPED_FILE
+    return () if config.versions is None else tuple(f"include = {one}" for one in files)
+
+
+def _own_invalid_users(share: ShareSection) -> str | None:
+    return {option_id(key): value for key, value in share.options.items()}.get("invalidusers")

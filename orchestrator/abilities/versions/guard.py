@@ -10,17 +10,20 @@ import json
 import math
 import os
 import shlex
-import sys
-import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from attrs import Factory, asdict, define
+from attrs import Factory, asdict, define, evolve
 
-from orchestrator.abilities.versions import places, writers
+from orchestrator.abilities.ransomware.protection import Protection
+from orchestrator.abilities.ransomware.version_check import VersionCheck
+from orchestrator.abilities.versions import places, room_records, writers
+from orchestrator.abilities.versions.background import Job, log
+from orchestrator.abilities.versions.backup_snapshot import backup_snapshot_time, end_backup
+from orchestrator.abilities.versions.peer import run_on_peer
 from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.abilities.versions.store import (
     NodeError,
@@ -36,11 +39,20 @@ from orchestrator.abilities.versions.store import (
     unwritten_bytes,
     write_lvm_settings,
 )
-from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER
-from orchestrator.config.versions import STOP_WRITES
+from orchestrator.config.on_node_paths import NODE_CONFIG
 from orchestrator.supervisor.systemd_notify import notify
-from states.abilities.versions.room import DAY_SECONDS, GuardAction, Room, choose_guard_action
+from orchestrator.text.node_records import RECORD_PATHS
+from states.abilities.ransomware.incident import kept_versions
+from states.abilities.versions.room import (
+    DAY_SECONDS,
+    GuardAction,
+    Room,
+    Snapshots,
+    choose_guard_action,
+    writable_bytes,
+)
 from states.abilities.versions.schedule import QUIET_WRITES_PER_SECOND, expired_versions, is_due
+from states.model.when_full import WhenFull
 
 FASTEST_BYTES_PER_SECOND = 1 << 30
 LEAST_PAUSE_SECONDS, STOPPED_PAUSE_SECONDS, MOST_PAUSE_SECONDS = 0.1, 0.4, 1.0
@@ -54,11 +66,10 @@ ACTIVATION_SECONDS = 20.0
 """After its start, so that the boot has its own try first."""
 SECOND_NODE_SECONDS = 120.0
 """Where both nodes serve, the second one leaves a version to the first for so long."""
-
-
-def log(text: str) -> None:
-    """Write a line to standard error, which goes to systemd's journal."""
-    print(text, file=sys.stderr, flush=True)
+MOST_CUT = 20
+JUMP_SECONDS = 3600.0
+"""After a larger step of the clock, no version expires for a day."""
+CLOCK_DOUBTED_FILE = Path(RECORD_PATHS["CLOCK_DOUBTED_FILE"])
 
 
 @contextmanager
@@ -69,38 +80,6 @@ def _patient_watchdog() -> Iterator[None]:
         yield
     finally:
         notify(f"WATCHDOG_USEC={os.environ.get('WATCHDOG_USEC', '0')}")
-
-
-@define
-class Job:
-    """Background work that runs in at most one thread at a time. After a failure it rests for `retry_seconds`."""
-
-    retry_seconds: float
-    failure: str = ""
-    _thread: threading.Thread | None = None
-    rests_until: float = 0.0
-
-    @property
-    def is_free(self) -> bool:
-        """Whether the job can be started: it neither runs nor rests."""
-        return not (self._thread and self._thread.is_alive()) and time.monotonic() >= self.rests_until
-
-    def start(self, work: Callable[[], None]) -> None:
-        """Run `work` in a new thread. Does nothing unless the job is free."""
-        if self.is_free:
-            self._thread = threading.Thread(target=self._run, args=(work,), daemon=True)
-            self._thread.start()
-
-    def _run(self, work: Callable[[], None]) -> None:
-        try:
-            work()
-        except Exception as error:  # noqa: BLE001 - it becomes an alarm, and the other jobs have to go on
-            failure = str(error) if isinstance(error, NodeError | OSError) else repr(error)
-            if failure != self.failure:
-                log(f"failed: {failure}")
-            self.failure, self.rests_until = failure, time.monotonic() + self.retry_seconds
-        else:
-            self.failure = ""
 
 
 def version_in_use() -> int | None:
@@ -130,6 +109,8 @@ class Guard:
     settings: GuardSettings
     node: str
     store: VersionStore
+    protection: Protection = Factory(lambda self: Protection(self.settings, self.node), takes_self=True)
+    check: VersionCheck = Factory(lambda self: VersionCheck(self.protection), takes_self=True)
     _releasing: Job = Factory(lambda: Job(1))
     _resuming: Job = Factory(lambda: Job(5))
     _closing_shares: Job = Factory(lambda: Job(2))
@@ -149,18 +130,25 @@ class Guard:
     _taken_at: float | None = None
     _lost_at: int | None = None
     _due_since: float = math.inf
+    _writable_bytes: int | None = None
+    _cut: dict[str, str] = Factory(lambda: json.loads(read_note(places.CUT_FILE) or "{}"))
+    _booted_at: float = Factory(lambda: time.time() - time.monotonic())
+    _doubts_clock_until: float = 0.0
     _mounts: list[str] = Factory(lambda self: [one.real_path for one in self.settings.mounts], takes_self=True)
 
     def run(self) -> None:
         """Watch the pool for ever."""
         places.NOTES_DIR.mkdir(parents=True, exist_ok=True)
+        with suppress(OSError):  # on a full root file system, clients then see the room of the file system
+            writers.install_free_room_program()
         notify("READY=1")
         while True:
             volume = self.store.read_volume()
             self._measure_speed(volume)
             self._guard(volume)
-            if time.monotonic() >= self._report_at or places.CHANGED_FILE.exists():
+            if time.monotonic() >= self._report_at or places.CHANGED_FILE.exists() or self.protection.has_news:
                 self._do_routine(volume)
+            self.protection.turn()
             time.sleep(self._pause_seconds(volume))  # between two readings of the pool
 
     def _pause_seconds(self, volume: ThinVolume | None) -> float:
@@ -183,6 +171,26 @@ class Guard:
         since, earlier = self._readings[0]
         self._bytes_per_second = max(earlier - free, 0) / max(now - since, SPEED_SECONDS)
 
+    def _is_clock_doubted(self) -> bool:
+        booted_at = time.time() - time.monotonic()
+        if abs(booted_at - self._booted_at) > JUMP_SECONDS:
+            self._doubts_clock_until = time.monotonic() + DAY_SECONDS
+        self._booted_at = booted_at
+        return time.monotonic() < self._doubts_clock_until or CLOCK_DOUBTED_FILE.exists()
+
+    def _expired(self, versions: list[int], now: float) -> list[int]:
+        rules = self.settings.rules
+        if self._is_clock_doubted():
+            return []
+        needed = {self.check.baseline(versions), *kept_versions(self.protection.incidents, versions)}
+        expired = expired_versions(versions, now, rules.keep_hours, rules.keep_days, rules.keep_weeks)
+        return [at for at in expired if at not in needed]
+
+    def _snapshots(self, versions: list[int]) -> Snapshots:
+        kept, expired = kept_versions(self.protection.incidents, versions), self._expired(versions, time.time())
+        backup_at = backup_snapshot_time(self.settings.resource)
+        return Snapshots(versions, kept, version_in_use(), frozenset(expired), backup_at)
+
     def _choose(self, volume: ThinVolume | None) -> GuardAction:
         if (
             volume is None
@@ -190,14 +198,18 @@ class Guard:
         ):
             return GuardAction()
         rules, versions = self.settings.rules, self.store.active_versions()
-        may_stop = rules.when_full == STOP_WRITES
-        return choose_guard_action(
-            room, versions, time.time(), rules.protect_days, may_stop=may_stop, in_use=version_in_use()
-        )
+        there, policy = self._snapshots(versions), WhenFull(rules.when_full)
+        action = choose_guard_action(room, there, time.time(), rules.protect_days, policy)
+        seconds_left = volume.use.bytes_above(Room.LAST) / max(self._bytes_per_second, 1)
+        if action.delete is None or room is Room.LAST or self.check.may_give_way(action.delete, versions, seconds_left):
+            return action
+        return evolve(action, delete=None)
 
     def _guard(self, volume: ThinVolume | None) -> None:
         action = self._choose(volume)
         stops = action.stop_writes
+        if action.ends_backup:
+            end_backup(self.settings.resource)
         if action.delete is not None:
             self._releasing.start(self._release_one)
         else:
@@ -205,6 +217,9 @@ class Guard:
         asked_by = self.node if stops else read_note(places.STOP_WANTED_FILE)
         try:
             self._keep_writes_stopped(asked_by, volume)
+            if self._writable_bytes is not None and volume is not None:
+                self._writable_bytes = max(volume.use.bytes_above(Room.SHORT) - unwritten_bytes(), 0)
+                writers.show_room(self._writable_bytes)
         except OSError as error:  # versions must still be deleted
             self._stop_failure = f"writes cannot be stopped: {error}"
         else:
@@ -219,6 +234,7 @@ class Guard:
             writers.note_stop(asked_by)
             log(f"the clients' writes are stopped, because the pool of {asked_by} is nearly full")
             self._are_shares_closed, self._report_at, self._free_at_last_kill = False, 0.0, -1
+            self._cut = {}
         if asked_by:
             places.STOP_WANTED_FILE.unlink(missing_ok=True)
         elif not writers.stopped_by():
@@ -228,11 +244,20 @@ class Guard:
         mounts, free = self._mounts, volume.use.free_bytes if volume else 0
         if free != self._free_at_last_kill or not self._are_shares_closed:
             self._free_at_last_kill = free
-            writers.end_writing_sessions(mounts)
+            self._note_cut(writers.end_writing_sessions(mounts))
         if not self._are_shares_closed:
             self._closing_shares.start(self._close_shares)
         if writers.writable_exports(read_note(writers.EXPORT_TABLE), mounts):
             self._closing_exports.start(lambda: writers.close_exports(mounts))
+
+    def _note_cut(self, paths: list[str]) -> None:
+        names = self.protection.recorder.mounts
+        for path in (one for one in paths[:MOST_CUT] if len(self._cut) < MOST_CUT):
+            name = next(name for name, top in names.items() if path.startswith(f"{top}/"))
+            shown = name + path.removeprefix(names[name])
+            self._cut[shown], self._report_at = str(self.protection.last_writer(shown) or ""), 0.0
+        if paths:
+            replace_file(places.CUT_FILE, json.dumps(self._cut))
 
     # -- every few seconds -----------------------------------------------------------------------------------------------
 
@@ -243,6 +268,7 @@ class Guard:
             self._tidy_at = 0.0
         self._report_at = now + REPORT_SECONDS
         notify("WATCHDOG=1")
+        self._show_protection_the_versions(volume)
         if read_note(places.LVM_LOCK_FILE):
             self._resuming.start(self.store.resume_after_killed_lvm)
         else:
@@ -260,6 +286,17 @@ class Guard:
         else:
             self._activating.failure, self._activating.rests_until = "", math.inf
         self._write_report(volume)
+
+    def _show_protection_the_versions(self, volume: ThinVolume | None) -> None:
+        protection, rules, versions = self.protection, self.settings.rules, self.store.mounted_versions()
+        protection.versions, protection.mounted, protection.has_news = versions, mount_points(), False
+        self.check.turn(versions)
+        there, policy = self._snapshots(versions), WhenFull(rules.when_full)
+        use = None if volume is None else volume.use
+        self._writable_bytes = (
+            None if use is None else writable_bytes(use, there, time.time(), rules.protect_days, policy)
+        )
+        protection.limits_room = self._writable_bytes is not None
 
     def _is_due(self) -> bool:
         every, now = self.settings.rules.every_hours, time.time()
@@ -284,6 +321,8 @@ class Guard:
             self._telling,
             self._tidying,
         )
+        failures = self._stop_failure, *(job.failure for job in jobs), self.protection.failure, self.check.failure
+        standing = (evolve(one, touches=(), examples=one.examples[:1]) for one in self.protection.incidents)
         report = {
             "volume": volume and asdict(volume),
             "versions": self.store.mounted_versions(),
@@ -293,7 +332,12 @@ class Guard:
             "take_failure": self._taking.failure,
             "is_inactive": volume is None and self.store.is_inactive(),
             "activation_failure": self._activating.failure,
-            "own_failure": self._stop_failure or next((job.failure for job in jobs if job.failure), ""),
+            "own_failure": next(filter(None, failures), ""),
+            "audit_failure": self.protection.audit_failure,
+            "incidents": [one.to_json() for one in standing if not one.ended_at],
+            "gave_way": room_records.versions_that_gave_way(),
+            "writable_bytes": self._writable_bytes,
+            "cut": self._cut if writers.stopped_by() else {},
         }
         uptime = Path("/proc/uptime").read_text().partition(".")[0]
         try:
@@ -317,13 +361,16 @@ class Guard:
         action = self._choose(volume)
         if action.delete is None or volume is None:
             return
+        has_expired = action.delete in self._expired(self.store.active_versions(), time.time())
         with _patient_watchdog():
             self.store.release(action.delete)
         log(f"deleted the version {places.stamp_of(action.delete)}, because the pool {volume.use}")
-        if action.is_loss:
-            self._lost_at = int(time.time())
-            with suppress(OSError):  # the root file system may be full, and the next deletion must not wait
+        with suppress(OSError):  # the root file system may be full, and the next deletion must not wait
+            if action.is_loss:
+                self._lost_at = int(time.time())
                 replace_file(places.LOST_FILE, f"{self._lost_at}\n")
+            if not has_expired:
+                room_records.note_gave_way(action.delete, time.time())
         places.CHANGED_FILE.touch()
 
     def _close_shares(self) -> None:
@@ -337,22 +384,13 @@ class Guard:
         script = (
             f"mkdir -p {places.NOTES_DIR} && echo {shlex.quote(self.node)} >{new} && mv {new} {places.STOP_WANTED_FILE}"
         )
-        options = (
-            f"UserKnownHostsFile={NODE_FOLDER}/known_hosts",
-            "BatchMode=yes",
-            "ConnectTimeout=10",
-            "ServerAliveInterval=5",
-        )
-        ssh = ("ssh", "-F", "/dev/null", "-i", f"{NODE_FOLDER}/key", *(f"-o{one}" for one in options))
-        for name, login, address, port in map(str.split, read_note(NODE_FOLDER / "peers").splitlines()):
-            if name != self.node and name in self.settings.volumes:
-                run(*ssh, "-p", port, "-l", login, address, "sh" if login == "root" else "sudo -n sh", stdin=script)
+        run_on_peer(self.settings, self.node, script)
         self._has_told = True
 
     @changing_versions()
     def _tidy(self) -> None:
         """Removes what has expired or was left over, and mounts the rest, the newest first."""
-        store, rules, failures = self.store, self.settings.rules, list[NodeError | OSError]()
+        store, failures = self.store, list[NodeError | OSError]()
 
         def attempt(work: Callable[..., object], *arguments: object) -> None:
             try:
@@ -366,9 +404,7 @@ class Guard:
         released = [at for at in listed if store.is_released(at)]
         versions = [at for at in listed if at not in released]
         keeps_all = writers.stopped_by() or version_in_use() is not None
-        periods = rules.keep_hours, rules.keep_days, rules.keep_weeks
-        expired = expired_versions(versions, time.time(), *periods)
-        overdue = expired_versions(versions, time.time() - DAY_SECONDS, *periods)
+        expired, overdue = (self._expired(versions, time.time() - ago) for ago in (0, DAY_SECONDS))
         if expired and store.writes_per_second() > QUIET_WRITES_PER_SECOND:
             expired = [at for at in expired if at in overdue]
         wanted = version_wanted()
@@ -387,6 +423,9 @@ class Guard:
                 attempt(store.remove, at)
         for name in unfinished:
             attempt(store.remove_snapshot, name)
+        if mounted := store.mounted_versions():
+            with suppress(OSError):  # the page then lacks one point
+                room_records.note_reading(self.settings.mounts[0].name, mounted[-1], mounted[0])
         self._report_at = 0.0
         if failures:
             raise failures[0]

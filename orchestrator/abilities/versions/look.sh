@@ -8,6 +8,14 @@ show_report() { # sets $has_report
 	printf 'report %s\n' "$report"
 }
 
+show_report_if_any() { # MARK...
+	local mark
+	for mark; do [ ! -e "$mark" ] || { show_report; return; }; done
+	echo calm
+}
+
+show_lines() { local line; [ ! -r "$1" ] || while read -r line; do printf '%s\n' "$line"; done <"$1"; } # FILE
+
 show_pool() { # DISK [RESOURCE]: starts a process only for a thin volume. Device mapper is asked, because lvs reads every disk
 	local device below name
 	for device in /sys/block/dm-*; do

@@ -10,13 +10,16 @@ import anyio
 
 from orchestrator.abilities.versions import places
 from orchestrator.errors import failure
-from orchestrator.node_call import complaint_of, stream_program
+from orchestrator.node_call import NodeShell, complaint_of, stream_program
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize, sanitize_text
 from orchestrator.transport import CommandExited, Transport
 
 LIMIT_SECONDS = 30 * 86400.0
 SILENCE_SECONDS = 3600.0
+READING = ("history", "audit", "incidents")
+LONGEST_REQUEST = 20_000
+"""A longer one goes through a file, because a command line is limited."""
 
 
 async def run_on_node(
@@ -32,7 +35,11 @@ async def run_on_node(
     """Run the command `word` of `on_node.py` on a node, and return its result. Raises StepFailedError, which says that
     the node could not `what`. `reword` gets the node's error."""
     argv = *places.ON_NODE, word, json.dumps(request)
-    effect = CommandEffect.READ if word == "history" else CommandEffect.IDEMPOTENT  # a comparison notes its version
+    effect = CommandEffect.READ if word in READING else CommandEffect.IDEMPOTENT  # a comparison notes its version
+    if len(argv[-1]) > LONGEST_REQUEST:
+        keep = NodeShell(transport, node, f"keep() {{ umask 077 && cat >{places.REQUEST_FILE}; }}")
+        await keep.call(what, "keep", stdin=argv[-1].encode())
+        argv = *argv[:-1], f"@{places.REQUEST_FILE}"
     last: dict[str, Any] = {}
     rest = b""
     with anyio.move_on_after(SILENCE_SECONDS) as silence:

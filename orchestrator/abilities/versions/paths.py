@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from datetime import datetime, timedelta
+from urllib.parse import unquote
 
 from attrs import field, frozen
 
@@ -15,6 +16,8 @@ from orchestrator.errors import ConfigError
 from orchestrator.text.did_you_mean import did_you_mean_hint
 
 TIME = re.compile(r"(\d{4}-\d\d-\d\d)(?:[ T](\d\d?):(\d\d)(?::(\d\d))?)?")
+URL, DRIVE = re.compile(r"(?i)(smb|cifs|file):/+[^/]+/"), re.compile(r"[A-Za-z]:([\\/]|$)")
+VERSION_NAME = re.compile(r"@GMT-\d{4}\.\d\d\.\d\d-\d\d\.\d\d\.\d\d")
 
 
 @frozen
@@ -37,15 +40,39 @@ class PathInMount:
         return "/".join((self.share, *names[self.share_depth :]))
 
 
+def _names_typed(config: Config, text: str) -> list[str]:
+    """Split a path as a client shows it into the name of its share, and the names below that. Raises ConfigError."""
+    known, text = served_folders(config), text.strip("\u202a\r\n")  # Windows puts that mark before a copied path
+    text = text[1:-1] if len(text) > 1 and text[0] == text[-1] == '"' else text
+    if url := URL.match(text):
+        return [unquote(name, errors="surrogateescape") for name in text[url.end() :].split("/")]
+    if text.startswith("/"):
+        for name, one in sorted(known.items(), key=lambda item: -len(config.folder_of(item[1]))):
+            if f"{text}/".startswith(folder := f"{config.folder_of(one).rstrip('/')}/"):
+                return [name, *text[len(folder) :].split("/")]
+    if "\\" in text.partition("/")[0] or DRIVE.match(text):
+        text = text.replace("\\", "/").replace("//?/UNC/", "//").removeprefix("//?/")
+        if not DRIVE.match(text):
+            return text.split("/")[3 if text.startswith("//") else 0 :]
+        if len(config.share) != 1:
+            example = f"{next(iter(known))}{text[2:]}"
+            raise ConfigError(f"only that client knows which share {text[:2]} is.\n  Begin with its name: {example}")
+        return [*config.share, *text.split("/")[1:]]
+    names = text.split("/")
+    return names[3:] if text.startswith("//") and names[2].lower() not in map(str.lower, known) else names
+
+
 def parse_path(config: Config, text: str) -> PathInMount:
-    """Parse a typed path: the name of a share or an export, and a path in it. Raises ConfigError."""
+    """Parse a typed path: the name of a share or an export, and a path in it. It may also be written as a client shows
+    it, with backslashes, a server, a drive or smb://. Raises ConfigError."""
     known = served_folders(config)
-    first, *rest = [name for name in text.split("/") if name not in ("", ".")] or [""]
+    typed = (name for name in _names_typed(config, text) if name not in ("", ".") and not VERSION_NAME.fullmatch(name))
+    first, *rest = list(typed) or [""]
     served = known.get(first) or next((one for name, one in known.items() if name.lower() == first.lower()), None)
-    if served is None and "\\" in first:
+    if served is None and re.fullmatch(r"\\[^\\/]+|[A-Za-z]:[^\\/]+", text):
         raise ConfigError(
-            "a path is written with slashes, and without a server or a drive.\n"
-            f"  Begin with the name of a share or an export: {next(iter(known))}/letters/offer.odt"
+            "your shell has taken the backslashes out of the path.\n"
+            f"  Put it in single quotation marks: '\\\\server\\{next(iter(known))}\\letters\\offer.odt'"
         )
     if served is None:
         raise ConfigError(
@@ -61,9 +88,27 @@ def parse_path(config: Config, text: str) -> PathInMount:
     )
 
 
+def as_typed(config: Config, path: str) -> str:
+    """Return a path that begins with the name of its mount as a person would type it: in the innermost share or export
+    that has it, or else as the nodes have it."""
+    mount, *names = path.split("/")
+    tops = {
+        name: [part for part in one.path.split("/") if part not in ("", ".")]
+        for name, one in served_folders(config).items()
+        if mount == (one.service or one.filesystem)
+    }
+    having = [name for name, top in tops.items() if names[: len(top)] == top]
+    if share := max(having, key=lambda name: len(tops[name]), default=""):
+        return "/".join((share, *names[len(tops[share]) :]))
+    return "/".join((config.mounts.get(mount, mount), *names))
+
+
 def format_time(at: float) -> str:
-    """Format a time in this machine's time zone."""
-    return datetime.fromtimestamp(at).astimezone().strftime("%Y-%m-%d %H:%M:%S")
+    """Format a time in this machine's time zone. A client can give a file any time, also one that no calendar has."""
+    try:
+        return datetime.fromtimestamp(at).astimezone().strftime("%Y-%m-%d %H:%M:%S")
+    except (ValueError, OverflowError, OSError):
+        return "after the year 9999" if at > 0 else "before the year 1"
 
 
 def parse_time(text: str) -> tuple[datetime, datetime]:

@@ -25,9 +25,15 @@ LVM_LOCK_FILE = NOTES_DIR / "lvm-lock"  # locked and not empty while LVM is at w
 CHANGING_LOCK_FILE = NOTES_DIR / "changing"  # locked while versions are mounted or removed
 STOP_WANTED_FILE = NOTES_DIR / "stop-wanted"  # the other node's name; until writes are stopped here, too
 RESTORING_FILE = NOTES_DIR / "restoring"  # the version that a restore has read last; locked while it reads
+REQUEST_FILE = NOTES_DIR / "request"  # the last one that was too long for a command line
+TRIMMED_FILE = NOTES_DIR / "trimmed"  # the bytes that the volume took of its pool beyond its files, after the last trim
+ROOM_FILE = MOUNTS_DIR / ".room"  # the KiB that clients can write before a stop; while there can be one
 
 STOPPED_FILE = Path(STATE, "writes-stopped.conf")  # "# NODE", then lines for each share; until `versions resume`
 LOST_FILE = Path(STATE, "versions-lost")  # when a protected version was last deleted
+CUT_FILE = Path(STATE, "writes-cut")  # JSON: the files that were open for writing at that stop, with their writers
+GAVE_WAY_FILE = Path(STATE, "versions-gave-way")  # lines VERSION DELETED-AT
+READINGS_FILE = Path(STATE, "versions-room")  # lines VERSION USED-BYTES ALL-BYTES OLDEST-VERSION
 LAST_FILE = Path(STATE, "last", "version")  # the time of the newest version
 
 STAMP = "%Y.%m.%d-%H.%M.%S"

@@ -1,26 +1,39 @@
-"""The probes for thin pools and for versions. Only one of them raises the alarms of a pair."""
+"""The probes for thin pools and for versions. Only one of the two for pools raises the alarms of a pair."""
 
 from __future__ import annotations
 
+from functools import partial
+
 from orchestrator.abilities.versions.full_copy import full_copy_findings
-from orchestrator.abilities.versions.reports import possibly_thin_disks, read_reports
+from orchestrator.abilities.versions.reports import (
+    possibly_thin_disks,
+    read_reports,
+    read_room_readings,
+    read_urgent_reports,
+)
 from orchestrator.config import Config
 from orchestrator.config.validate_versions import versioned_resource
+from orchestrator.node_call import ask_each
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from states.abilities.installation.facts import Installed
+from states.abilities.ransomware.incident import merge_incidents
+from states.abilities.ransomware.problems import RANSOMWARE, ransomware_problem
 from states.abilities.versions.problems import (
     NO_NEW_VERSIONS,
     THIN_POOL_FULL,
     VERSION_KINDS,
     VERSIONS_LOST,
+    WRITES_STOPPED,
     GuardReport,
     missed_version_problems,
     pool_problem,
+    stopped_problem,
     unguarded_problem,
     version_problems,
 )
+from states.abilities.versions.reach import VERSIONS_SHORT, describe_reach, describe_writable, reach_problem
 from states.machines.resource import worst_pair
-from states.model.facts import NodeFacts
+from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger
 from states.model.problem import Problem
 from states.model.state_enums import Role
@@ -28,6 +41,10 @@ from states.model.state_enums import Role
 
 def _has_unguarded_volumes(config: Config) -> bool:
     return config.versions is None and any(possibly_thin_disks(config, node) for node in config.storage_nodes)
+
+
+def _has_versions(config: Config, _facts: ClusterFacts) -> bool:
+    return config.versions is not None
 
 
 def _has_settings(node: NodeFacts) -> bool:
@@ -64,6 +81,7 @@ async def _ask_versions(question: Question) -> Answer:
     found = [
         *version_problems(resource, reports, question.now, config.versions.every_hours),
         *_missed_versions(question, resource, reports),
+        *filter(None, [reach_problem(resource, reports, question.now, config.versions.wanted_seconds)]),
         *(unguarded_problem(one.name, is_installed=_has_settings(one)) for one in nodes if one.side(resource).attached),
         *filter(None, (pool_problem(pool) for answer in answers.values() for pool in answer.pools)),
     ]
@@ -76,7 +94,32 @@ async def _ask_versions(question: Question) -> Answer:
     silent = {*config.storage_nodes} - answers.keys() | {*([resource] if may_serve or not reports else [])}
     of_guard = VERSIONS_LOST.code, NO_NEW_VERSIONS.code
     problems = question.keep_raised(found, lambda one: one.code in of_guard and one.about in unreported)
-    return Answer(problems, frozenset(silent))
+    sentences = tuple(filter(None, (describe_reach(reports, question.now), describe_writable(reports))))
+    oldest = min((at for one in reports for at in one.versions), default=None)
+    writable = min((one.writable_bytes for one in reports if one.writable_bytes is not None), default=None)
+    figures = {"oldest": oldest, "wanted_seconds": config.versions.wanted_seconds, "writable_bytes": writable}
+    return Answer(problems, frozenset(silent), activities=sentences, figures={"versions": figures} if reports else {})
+
+
+async def _ask_stops(question: Question) -> Answer:
+    resource = versioned_resource(question.config)
+    if not resource:
+        return Answer()
+    asked = [node for node in question.reachable if node in question.config.storage_nodes]
+    answers = await read_urgent_reports(question.remote.transport, asked)
+    reports = [one for one in answers.values() if one is not None]
+    incidents = merge_incidents(incident for one in reports for incident in one.incidents)
+    found = filter(None, (ransomware_problem(resource, incidents), stopped_problem(resource, reports)))
+    return Answer(found, frozenset([resource] if set(question.running) - answers.keys() or not answers else ()))
+
+
+async def _ask_room_readings(question: Question) -> Answer:
+    if question.config.versions is None or not question.may_repair:
+        return Answer()
+    nodes = [node for node in question.reachable if node in question.config.storage_nodes]
+    readings = await ask_each(nodes, partial(read_room_readings, question.remote.transport))
+    by_time = {row[0]: row for rows in readings.values() for row in rows}
+    return Answer(figures={"room": sorted(by_time.values())})
 
 
 PROBES = (
@@ -95,12 +138,14 @@ PROBES = (
         "versions",
         _ask_versions,
         AlarmRule(
-            (THIN_POOL_FULL, *VERSION_KINDS),
-            lambda config, _: config.versions is not None,
+            (THIN_POOL_FULL, VERSIONS_SHORT, *VERSION_KINDS),
+            _has_versions,
             every_seconds=60,
             must_last_seconds=15,  # the guard may just be starting, or deleting old versions
             first_after_seconds=15,
             while_raised_seconds=20,
         ),
     ),
+    Probe("stopped writes", _ask_stops, AlarmRule((RANSOMWARE, WRITES_STOPPED), _has_versions, every_seconds=5)),
+    Probe("room over time", _ask_room_readings, AlarmRule((), _has_versions, every_seconds=900), slow=True),
 )

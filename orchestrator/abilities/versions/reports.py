@@ -8,13 +8,16 @@ from collections.abc import Iterable
 
 from attrs import frozen
 
+from orchestrator.abilities.ransomware.places import STANDING_FILE
 from orchestrator.abilities.versions import places
 from orchestrator.abilities.versions.files import volume_of_disk, volume_of_mapper_name
 from orchestrator.config import Config
 from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.node_call import ask_each, call_node, output_of
+from orchestrator.remote_command import CommandEffect, builtin_command
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.transport import Transport
+from orchestrator.transport import Outcome, Transport
+from states.abilities.ransomware.incident import Incident
 from states.abilities.versions.problems import GuardReport, NamedPool
 from states.abilities.versions.room import PoolUse, parse_pool_status
 
@@ -43,12 +46,38 @@ async def read_reports(config: Config, transport: Transport, nodes: Iterable[str
 
     async def ask(node: str) -> NodeAnswer | None:
         guarded = config.backing_disk_of(resource, node) if resource else ""
-        others = (disk for disk in possibly_thin_disks(config, node) if disk != guarded)
-        said = output_of(await call_node(transport, node, SCRIPT, ("show_pools", guarded, *others)))
+        others = [disk for disk in possibly_thin_disks(config, node) if disk != guarded]
+        said = output_of(await _call_builtins(transport, node, "show_report")) if guarded and not others else ""
+        if said == "":
+            said = output_of(await call_node(transport, node, SCRIPT, ("show_pools", guarded, *others)))
         return None if said is None else parse_answer(node, said)
 
     answers = await ask_each((node for node in nodes if node in config.storage_nodes), ask)
     return {node: answer for node, answer in answers.items() if answer is not None}
+
+
+async def _call_builtins(transport: Transport, node: str, *call: str) -> Outcome:
+    return await transport.run(builtin_command(node, f'{SCRIPT}\n"$@"', call, CommandEffect.READ, 20))
+
+
+async def read_urgent_reports(transport: Transport, nodes: Iterable[str]) -> dict[str, GuardReport | None]:
+    """Return the report of each node that has stopped writes or knows of ransomware, and None for one that has not.
+    Nodes that do not tell are left out. It starts no process, so it can be asked often."""
+    call = "show_report_if_any", str(places.STOPPED_FILE), str(STANDING_FILE)
+    said = await ask_each(nodes, lambda node: _call_builtins(transport, node, *call))
+    found: dict[str, GuardReport | None] = {}
+    for node, text in ((node, output_of(outcome)) for node, outcome in said.items()):
+        if text == "calm\n":
+            found[node] = None
+        elif text and (answer := parse_answer(node, text)) and answer.report:
+            found[node] = answer.report
+    return found
+
+
+async def read_room_readings(transport: Transport, node: str) -> list[list[int]]:
+    """Return the rows of READINGS_FILE; none if the node does not answer."""
+    said = output_of(await _call_builtins(transport, node, "show_lines", str(places.READINGS_FILE))) or ""
+    return [list(map(int, row)) for row in re.findall(r"^(\d+) (\d+) (\d+) (\d+)$", said, re.MULTILINE)]
 
 
 def parse_answer(node: str, said: str) -> NodeAnswer | None:
@@ -78,4 +107,9 @@ def _parse_report(node: str, text: str) -> GuardReport:
         **{key: found[key] for key in ("last", "stopped_by", "lost_at", "take_failure", "own_failure")},
         activation_failure=found.get("activation_failure", ""),
         is_inactive=found.get("is_inactive", False),
+        audit_failure=found.get("audit_failure", ""),
+        incidents=tuple(map(Incident.from_json, found.get("incidents", ()))),
+        gave_way=tuple((at, when) for at, when in found.get("gave_way", ())),
+        writable_bytes=found.get("writable_bytes"),
+        cut=tuple(found.get("cut", {}).items()),
     )

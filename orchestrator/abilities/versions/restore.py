@@ -30,7 +30,8 @@ def destroys(changes: Changes) -> bool:
     return any(kind in changes["counts"] for kind in (CHANGED, DELETED))
 
 
-def _weight(changes: Changes) -> int:
+def weight_of(changes: Changes) -> int:
+    """Return how much work these changes are."""
     return int(changes["written_bytes"] + changes["seen"] * NAME_WEIGHT_BYTES)
 
 
@@ -64,14 +65,15 @@ class RestoreRequest:
         and all of it. Raises RefusedError, LeaseHeldError and StepFailedError."""
         pair = await look_at_versions(site.remote)
         node, newer, done = pair.serving_node(self.at), [at for at in pair.versions if at > self.at], Changes()
+        newer = [at for at in newer if at not in pair.kept]
 
         async def keep_present() -> None:
             if taken := await take_version(site, settings, pair.facts):
                 site.watch.show_message(f"The files as they are now stay in the version of {format_time(taken.at)}.")
 
         def on_progress(so_far: Changes) -> None:
-            show(_weight(so_far), _weight(plan))
-            running.show_percent(100 * _weight(so_far) / max(_weight(plan), 1))
+            show(weight_of(so_far), weight_of(plan))
+            running.show_percent(100 * weight_of(so_far) / max(weight_of(plan), 1))
 
         async def copy_back() -> None:
             running.leaves_work = True

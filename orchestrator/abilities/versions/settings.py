@@ -29,11 +29,14 @@ class VersionedMount:
 @frozen
 class GuardSettings:
     """The settings of a node's guard. `volumes`: "GROUP/VOLUME" below DRBD on each node, or "" if its disk is no
-    logical volume."""
+    logical volume. `invalid_users`: each such list that the options of a share have, and None for shares without one."""
 
     rules: VersionsSection
     volumes: dict[str, str]
     mounts: tuple[VersionedMount, ...]
+    resource: str = ""
+    invalid_users: tuple[str | None, ...] = ()
+    smb_conf: str = ""
 
     def to_json(self) -> str:
         """Return the text of the settings file on the nodes."""
@@ -44,4 +47,5 @@ class GuardSettings:
         """Parse the text that `to_json` returns."""
         found = json.loads(text)
         mounts = tuple(VersionedMount(**one) for one in found["mounts"])
-        return cls(VersionsSection(**found["rules"]), found["volumes"], mounts)
+        more = found.get("resource", ""), tuple(found.get("invalid_users", ())), found.get("smb_conf", "")
+        return cls(VersionsSection(**found["rules"]), found["volumes"], mounts, *more)

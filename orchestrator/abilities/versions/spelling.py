@@ -26,19 +26,25 @@ def _names_in(top: int, names: Sequence[str]) -> list[str]:
         return [] if folder is None else os.listdir(folder)  # noqa: PTH208 - pathlib takes no descriptor
 
 
-def other_spelling(top: int, names: Sequence[str]) -> str:
-    """How a missing path is spelled below `top`, from its first wrong name on; "" if it exists, or has no spelling.
+def spelling_of(top: int, names: Sequence[str]) -> list[str]:
+    """Return the names of a missing path as they are spelled below `top`; none if it exists, or has no spelling.
 
     Windows ignores letter case and writes backslashes, and a Mac may write an umlaut as two characters."""
     with folder_at(top, names[:-1]) as folder:
         if not names or status_of(folder, names[-1]) is not None:
-            return ""
+            return []
     spelled: list[str] = []
     for name in (part for typed in names for part in typed.split("\\") if part):
         alike = [one for one in _names_in(top, spelled) if _folded(one) == _folded(name)]
-        if not alike:
-            return ""
+        if not alike or (not spelled and min(alike) in HIDDEN_FOLDERS):
+            return []
         spelled.append(name if name in alike else min(alike))
+    return spelled
+
+
+def other_spelling(top: int, names: Sequence[str]) -> str:
+    """Return `spelling_of` as a path, from its first wrong name on."""
+    spelled = spelling_of(top, names)
     right = next((index for index, (one, typed) in enumerate(zip(spelled, names, strict=False)) if one != typed), 0)
     return "/".join(spelled[right:])
 

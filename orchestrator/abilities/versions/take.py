@@ -36,7 +36,15 @@ from states.rules.backup import primary_nodes, stayed_in_sync
 SCRIPT = f"{FREEZE_SCRIPT}\n{read_scripts('abilities/versions/take.sh')}"
 TRIM_SECONDS = 6 * 3600.0
 OTHER_VERSION_SECONDS, RETRY_SECONDS = 300.0, 3.0
-FILES = ("CHANGED_FILE", "TAKING_FILE", "LVM_SETTINGS_FILE", "LVM_LOCK_FILE", "CHANGING_LOCK_FILE", "LAST_FILE")
+FILES = (
+    "CHANGED_FILE",
+    "TAKING_FILE",
+    "LVM_SETTINGS_FILE",
+    "LVM_LOCK_FILE",
+    "CHANGING_LOCK_FILE",
+    "LAST_FILE",
+    "TRIMMED_FILE",
+)
 
 
 @frozen
@@ -104,7 +112,7 @@ async def _take_if_alone(
                 return None
             if not used:
                 continue
-            trims = choose_trim(reports.values(), why_not, sum(used.values()), clock)
+            trims = choose_trim(reports.values(), why_not, await _freed_bytes(primary, settings, used))
             if isinstance(trims, Refused):
                 raise RefusedError(trims)
             job = site.new_job(JobKind.VERSION, primary.node)
@@ -127,6 +135,11 @@ async def _begin(primary: NodeShell, settings: GuardSettings) -> tuple[int, dict
         await primary.call("list its mounts", "begin", *(one.path for one in settings.mounts))
     ).splitlines()
     return int(clock), {where: int(used) for used, where in (line.split(maxsplit=1) for line in lines)}
+
+
+async def _freed_bytes(primary: NodeShell, settings: GuardSettings, used: Mapping[str, int], *trimmed: str) -> int:
+    device = places.mapper_name(settings.volumes[primary.node])
+    return int(await primary.call("read its volume", "freed_bytes", device, str(sum(used.values())), *trimmed))
 
 
 @define
@@ -180,15 +193,20 @@ class _Take:
     async def _trim(self) -> None:
         """Only the first version needs the trim, because one that always fails would prevent every version."""
         watch = self.running.site.watch
-        watch.show_message("Giving the free room of the file system back to the pools.")
+        if all(last is None for last in self.lasts):
+            watch.show_message("Giving the free room of the file system back to the pools.")
+        has_trimmed = False
         try:
             await self.primary.call("trim its file system", "trim", *self.mounts, limit=TRIM_SECONDS)
+            has_trimmed = True
         except StepFailedError as error:
             if all(last is None for last in self.lasts):
                 raise
             watch.show_message(f"warning: {_without_advice(error)}")
         self.clock, used = await _begin(self.primary, self.settings)
         self.mounts = list(used)
+        if has_trimmed:
+            await _freed_bytes(self.primary, self.settings, used, "trimmed")
 
     async def _take_snapshots(self) -> None:
         """All during one freeze."""

@@ -12,10 +12,21 @@ begin() { # MOUNT...: says the node's time, and "USED-BYTES MOUNT" for each one 
 	mkdir -p "$notes" && date +%s || return
 	for where; do ! mountpoint -q "$where" || printf '%s %s\n' "$(df -B1 --output=used "$where" | tail -n 1)" "$where"; done
 }
+
+# DEVICE USED-BYTES [trimmed]: says how much more than after the last trim the volume takes of its pool beyond its files.
+freed_bytes() {
+	local status sectors least=0 beyond
+	status=$(dmsetup status --noflush "$1") || return
+	sectors=${status#* thin } && beyond=$((${sectors%% *} * 512 - $2))
+	[ ! -r "$trimmed_file" ] || read -r least <"$trimmed_file"
+	if [ -n "${3:-}" ] || [ "$beyond" -lt "$least" ]; then least=$beyond && echo "$least" >"$trimmed_file"; fi
+	echo $((beyond - least))
+}
 end() { thaw >/dev/null; rm -rf "$notes"; }
 
 # DRBD fills the ends of each range with zeros, which takes room. So only ranges of many chunks are worth it.
-trim() { local where; for where; do fstrim --minimum 4M "$where" || return; done; } # MOUNT...
+# Room becomes free when the journal has its deletion.
+trim() { local where; for where; do sync -f "$where" && fstrim --minimum 4M "$where" || return; done; } # MOUNT...
 
 wait_for_lvm() { # VOLUME: before the freeze, so that clients do not wait for the locks of the guard, or for those of LVM
 	local settings

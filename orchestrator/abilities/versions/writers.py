@@ -22,6 +22,7 @@ from orchestrator.abilities.versions.store import (
     unescape,
 )
 from orchestrator.config.share import HIDDEN_FOLDERS
+from orchestrator.text.node_parts import PLACES
 
 READ_ONLY = "read only = yes\nwrite list =\n"
 EXPORT_TABLE = Path("/var/lib/nfs/etab")
@@ -52,16 +53,30 @@ def is_clients_file(path: str, mounts: Sequence[str]) -> bool:
     return any(rest.partition("/")[0] not in HIDDEN_FOLDERS for rest in below)
 
 
-def end_writing_sessions(mounts: Sequence[str]) -> int:
-    """Kill each smbd that has a client's file open for writing, and return their number. A session that ended in order
+def end_writing_sessions(mounts: Sequence[str]) -> list[str]:
+    """Kill each smbd that has a client's file open for writing, and return those files. A session that ended in order
     would leave its durable handles, with which the client could go on writing."""
-    killed = 0
+    cut = []
     for process in _smbd_processes():
-        if any(is_clients_file(path, mounts) for path in _open_for_writing(process)):
+        if paths := [path for path in _open_for_writing(process) if is_clients_file(path, mounts)]:
             with suppress(ProcessLookupError):
                 os.kill(int(process.name), signal.SIGKILL)
-                killed += 1
-    return killed
+                cut += paths
+    return cut
+
+
+def install_free_room_program() -> None:
+    """Write the program that tells Samba what `show_room` has noted."""
+    program, text = Path(PLACES["FREE_ROOM_PROGRAM"]), Path(__file__).with_name("free_room.sh").read_text()
+    if read_note(program) != text.strip():
+        replace_file(program, text, durably=True)
+    program.chmod(0o755)
+
+
+def show_room(writable_bytes: int) -> None:
+    """Note how much clients can write before they are stopped. smbd reads that as the client's user."""
+    if read_note(places.ROOM_FILE) != str(writable_bytes // 1024):
+        replace_file(places.ROOM_FILE, f"{writable_bytes // 1024}\n")
 
 
 def _open_for_writing(process: Path) -> Iterator[str]:
@@ -104,6 +119,7 @@ def let_writes_go_on(mounts: Sequence[str]) -> None:
     """Let SMB and NFS clients write again. The call can be repeated."""
     places.STOP_WANTED_FILE.unlink(missing_ok=True)
     places.STOPPED_FILE.unlink(missing_ok=True)
+    places.CUT_FILE.unlink(missing_ok=True)
     sync_paths(places.STOPPED_FILE.parent)
     try:
         if _serves(mounts) and read_note(EXPORT_TABLE):

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator
 
+from orchestrator.abilities.audit.events import MARK
+from orchestrator.abilities.audit.samba_lines import audit_global_lines
 from orchestrator.config import Config
 from orchestrator.file_server.ctdb.files import durable_handle_lines
 from orchestrator.file_server.domain.settings import domain_global_lines
@@ -37,6 +40,13 @@ def _desktop_lines(config: Config) -> Iterator[str]:
         yield "multicast dns register = no"  # smbd would announce the node's own name
 
 
+def _lost_client_lines(config: Config) -> Iterator[str]:
+    """Keepalives find an idle client gone, and the last option one that has not confirmed data. Linux waits two hours."""
+    if (seconds := config.samba.lost_client_seconds) and not config.cluster.uses_cman:
+        keepalive = f"TCP_KEEPIDLE={seconds // 2} TCP_KEEPINTVL={seconds // 12} TCP_KEEPCNT=6"
+        yield f"socket options = TCP_NODELAY {keepalive} TCP_USER_TIMEOUT={seconds * 1000}"
+
+
 GLOBAL_LINES: tuple[Callable[[Config], Iterable[str]], ...] = (
     _clustering_lines,
     durable_handle_lines,
@@ -44,6 +54,8 @@ GLOBAL_LINES: tuple[Callable[[Config], Iterable[str]], ...] = (
     _desktop_lines,
     domain_global_lines,
     identity_global_lines,
+    _lost_client_lines,
+    audit_global_lines,
 )
 """Each gives lines for [global], and none if cluster.toml does not ask for its subject."""
 
@@ -58,11 +70,19 @@ def render_samba_conf(config: Config) -> str:
     )
 
 
+def _without_audit_and_keepalive(text: str) -> str:
+    """Return the file as release 0.4 has written it."""
+    lines = r"\t(socket options = .*TCP_USER_TIMEOUT=\d+|include = \S+/(audit|ransomware)/\S+)\n"
+    ours = rf"(?m)^(\tvfs objects = .*)full_audit (.*\n)\tfull_audit:prefix = {MARK}\|.*\n(?:\tfull_audit:.*\n){{3}}"
+    return re.sub(ours, r"\1\2", re.sub(lines, "", text))
+
+
 def samba_files(config: Config, node: str) -> Iterator[NodeFile]:
     """The files of one node."""
     clustering = _clustering_on_node(config, node)
     if clustering != "none":
-        yield NodeFile(PLACES["SHARES_CONF"], render_samba_conf(config))
+        text = render_samba_conf(config)
+        yield NodeFile(PLACES["SHARES_CONF"], text, earlier=(_without_audit_and_keepalive(text),))
         yield from rpc_daemon_files(config)
         if any(share.private for share in config.share.values()):
             script = read_scripts("file_server/samba/private_folder.sh")

@@ -38,7 +38,7 @@ def share_lines(config: Config, share: ShareSection) -> Iterator[str]:
     if not share.folder_names and _hides_state(config):
         yield f"veto files = /{'/'.join(HIDDEN_FOLDERS)}/{_take_option(options, 'vetofiles').lstrip('/')}"
     yield from (f"{key} = {value}" for key, value in options.items())
-    yield from stopping_lines(config)
+    yield from stopping_lines(config, share)
 
 
 def guest_lines(config: Config) -> Iterator[str]:

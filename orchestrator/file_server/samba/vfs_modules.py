@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from attrs import frozen
 
+from orchestrator.abilities.audit.samba_lines import audit_share_lines
 from orchestrator.abilities.versions.files import shadow_copy_lines
 from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
@@ -35,6 +36,11 @@ def _streams(config: Config, share: ShareSection) -> VfsPart:
     return VfsPart(("fruit", "streams_xattr"), tuple(lines))
 
 
+def _audit(config: Config, share: ShareSection) -> VfsPart:
+    lines = audit_share_lines(config, share)
+    return VfsPart(("full_audit",), lines) if lines else VfsPart()
+
+
 def _previous_versions(config: Config, share: ShareSection) -> VfsPart:
     lines = shadow_copy_lines(config, share)
     return VfsPart(("shadow_copy2",), lines) if lines else VfsPart()
@@ -53,6 +59,7 @@ def _flush_at_close(_config: Config, share: ShareSection) -> VfsPart:
 
 
 PARTS: tuple[Callable[[Config, ShareSection], VfsPart], ...] = (
+    _audit,
     _streams,
     _previous_versions,
     _windows_rights,

@@ -168,10 +168,11 @@ bar_users() {
 	barred=$(printf '%s\n' "$1" | sed -n 's/^bar:\(.*\)/"\1"/p' | sort -u | tr '\n' ' ')
 	{ owners_smb_conf; grep -sv "include = $BARRED_USERS_FILE" /etc/samba/orchestrate.conf; } |
 		with_smb_conf testparm 2>/dev/null | awk -v barred="$barred" '
-	function end_section() { if (section != "") print section "\n\tinvalid users = " barred own }
-	/^\[/ { end_section(); section = $0; own = everywhere }
+	function end_section() { if (section != "") print section "\n\tinvalid users = " barred own of_modules }
+	/^\[/ { end_section(); section = $0; own = everywhere; of_modules = "" }
+	/^\t[^=]*:[^=]* =/ && section != "[global]" { of_modules = of_modules "\n" $0 } # as in hiding.sh
 	sub(/^\tinvalid users =/, "") { own = $0; if (section == "[global]") everywhere = own }
-	END { end_section(); section = "[global]"; own = everywhere; end_section() }' | replace_durably $BARRED_USERS_FILE || return
+	END { end_section(); section = "[global]"; own = everywhere; of_modules = ""; end_section() }' | replace_durably $BARRED_USERS_FILE || return
 	reload_running_smbd
 	[ -n "$barred" ] || rm $BARRED_USERS_FILE
 }

@@ -125,13 +125,15 @@ start_grown() { at_primary "$2" && while_writing "$(device_at "$1")" 250 gfs2_gr
 
 in_fstab() { # VG LV MOUNT OPTIONS: for people and tools that look there; noauto: only orchestrate mounts it
 	local uuid
+	# The weekly fstrim would send each small hole, and each one takes a chunk of a thin pool.
+	! grep -qs " $3 gfs2 noauto,_netdev," /etc/fstab || { sed -i "\| $3 gfs2 |s/noauto,/&X-fstrim.notrim,/" /etc/fstab && sync /etc/fstab; }
 	grep -q "^[^#]*[[:space:]]$3[[:space:]]" /etc/fstab 2>/dev/null && return
 	uuid=$(blkid -p -o value -s UUID "/dev/$1/$2") || return
 	rm -f /etc/fstab.new
 	[ ! -e /etc/fstab ] || cp -p /etc/fstab /etc/fstab.new || return
 	{ # a last line without its end is legal, and would take ours in
 		[ -z "$(tail -c 1 /etc/fstab.new 2>/dev/null)" ] || echo
-		printf 'UUID=%s %s gfs2 noauto,_netdev,%s 0 0\n' "$uuid" "$3" "$4"
+		printf 'UUID=%s %s gfs2 noauto,X-fstrim.notrim,_netdev,%s 0 0\n' "$uuid" "$3" "$4"
 	} >>/etc/fstab.new &&
 		sync /etc/fstab.new && mv /etc/fstab.new /etc/fstab && sync /etc
 }

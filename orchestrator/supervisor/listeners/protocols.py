@@ -48,6 +48,16 @@ class ListenerWithVerifyResults(Protocol):
 
 
 @runtime_checkable
+class ListenerWithFigures(Protocol):
+    """A listener whose figures are added to the next snapshot."""
+
+    @property
+    def figures(self) -> Mapping[str, object]:
+        """JSON for the page, by its subject."""
+        ...
+
+
+@runtime_checkable
 class ListenerThatHandsOver(Protocol):
     """A listener that runs on after supervision has ended with an error, such as the loss of the lead."""
 

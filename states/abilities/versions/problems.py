@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from attrs import evolve, frozen
 
+from states.abilities.ransomware.incident import Incident
 from states.abilities.versions.layout import holds_versions
 from states.abilities.versions.room import DAY_SECONDS, PoolUse, Room
 from states.abilities.versions.schedule import HOUR_SECONDS
@@ -16,13 +17,16 @@ from states.model.size_format import format_size
 THIN_POOL_FULL = ProblemKind("thin-pool-full", Severity.WARNING)
 THIN_POOL_SMALL = ProblemKind("thin-pool-small", Severity.NOTICE)
 THIN_POOL_INACTIVE = ProblemKind("thin-pool-inactive", Severity.WARNING, comes_first=True)
-WRITES_STOPPED = ProblemKind("writes-stopped", Severity.CRITICAL, comes_first=True)
+WRITES_STOPPED = ProblemKind("writes-stopped", Severity.CRITICAL, comes_first=True, is_private=True, fails_status=True)
+AUDIT_FAILED = ProblemKind("audit-failed", Severity.WARNING)
 VERSIONS_LOST = ProblemKind("versions-lost", Severity.WARNING)
 VERSIONS_UNGUARDED = ProblemKind("versions-unguarded", Severity.WARNING)
 NO_NEW_VERSIONS = ProblemKind("no-new-versions", Severity.WARNING)
-VERSION_KINDS = (WRITES_STOPPED, VERSIONS_LOST, VERSIONS_UNGUARDED, NO_NEW_VERSIONS, THIN_POOL_INACTIVE)
+VERSION_KINDS = (AUDIT_FAILED, VERSIONS_LOST, VERSIONS_UNGUARDED, NO_NEW_VERSIONS, THIN_POOL_INACTIVE)
 
 NEARLY_FULL_PERCENT, FULL_PERCENT = 85, 97
+LARGE_POOL_BYTES = 1 << 40
+"""LVM allows 16 GiB of metadata, so that of a larger pool may not be able to double."""
 MISSED_FOR_ALARM = 2
 CONVERT_FLAG = "--convert-volumes"
 CONVERT = (*UP, CONVERT_FLAG)
@@ -43,7 +47,10 @@ class GuardReport:
     `mapped_bytes`: what the volume itself takes of it. `versions`: those that are mounted. `last`: the newest one
     that was ever taken here. `stopped_by`: the node whose pool has stopped the clients' writes. `lost_at`: when a
     protected version was last deleted. `take_failure`, `own_failure`, `activation_failure`: of the last try.
-    `is_inactive`: the volume is missing, so it is not known whether it is thin."""
+    `is_inactive`: the volume is missing, so it is not known whether it is thin. `incidents`: those that have not
+    ended. `gave_way`: versions that were deleted before they had expired, each with when. `writable_bytes`: before
+    writes are stopped; None if no stop is ahead. `cut`: the files that were open for writing at a stop, each with its
+    writer or ""."""
 
     node: str
     pool: NamedPool | None = None
@@ -57,6 +64,11 @@ class GuardReport:
     own_failure: str = ""
     activation_failure: str = ""
     is_inactive: bool = False
+    audit_failure: str = ""
+    incidents: tuple[Incident, ...] = ()
+    gave_way: tuple[tuple[int, int], ...] = ()
+    writable_bytes: int | None = None
+    cut: tuple[tuple[str, str], ...] = ()
 
     @property
     def holds_versions(self) -> bool:
@@ -104,6 +116,8 @@ def full_copy_problem(pool: NamedPool, unmapped_bytes: Mapping[str, int], csums_
 def _how_to_enlarge(pool: NamedPool) -> Advice:
     if pool.use.is_broken:
         return advise_decision(f"repair the pool on {pool.node}", "thin-pool-full")
+    if pool.use.metadata_percent > pool.use.data_percent and pool.use.size_bytes > LARGE_POOL_BYTES:
+        return advise_decision(f"enlarge its metadata on {pool.node}, or delete versions", "thin-pool-full")
     if pool.use.metadata_percent > pool.use.data_percent:
         return Advice("to enlarge its metadata", ("lvextend", "-l", "+100%LV", f"{pool.name}_tmeta"), pool.node)
     return Advice("to enlarge it", ("lvextend", "-l", "+100%FREE", pool.name), pool.node)
@@ -117,15 +131,29 @@ def unguarded_problem(node: str, *, is_installed: bool) -> Problem:
     return Problem(VERSIONS_UNGUARDED, node, what, seen, start if is_installed else Advice("to install it", UP))
 
 
-def version_problems(resource: str, reports: Sequence[GuardReport], now: float, every_hours: int) -> Iterator[Problem]:
-    """Yield the problems that the guards' reports show. `reports`: of the nodes whose guards run."""
+def stopped_problem(resource: str, reports: Sequence[GuardReport]) -> Problem | None:
+    """Return the problem that the clients' writes are stopped. It names the files that were being written."""
     stopped = next((one for one in reports if one.stopped_by), None)
-    if stopped is not None:
-        pool = next((one.pool for one in reports if one.node == stopped.stopped_by), None)
+    if stopped is None:
+        return None
+    pool = next((one.pool for one in reports if one.node == stopped.stopped_by), None)
+    seen = f"the thin pool on {stopped.stopped_by} {pool.use if pool else 'was nearly full'}"
+    cut = [f"{path.partition('/')[2]!r}{writer and f' ({writer})'}" for one in reports for path, writer in one.cut]
+    seen += f"; open for writing then, and perhaps cut off: {', '.join(cut)}" if cut else ""
+    if any(incident.is_undecided for one in reports for incident in one.incidents):
+        what = "clients can only read, to save the last version before the damage"
+        advice = Advice("to see the damage, and how to undo it", orchestrate_command("ransomware"))
+    else:
         what = "clients can only read, because they have changed more files than the versions have room for"
-        seen = f"the thin pool on {stopped.stopped_by} {pool.use if pool else 'was nearly full'}"
-        advice = advise_decision("find out whether ransomware is at work, before writes go on", "writes-stopped")
-        yield Problem(WRITES_STOPPED, resource, what, seen, advice)
+        advice = advise_decision(
+            "check that the files are not damaged, and give the oldest versions up", "writes-stopped"
+        )
+    return Problem(WRITES_STOPPED, resource, what, seen, advice)
+
+
+def version_problems(resource: str, reports: Sequence[GuardReport], now: float, every_hours: int) -> Iterator[Problem]:
+    """Yield the problems that the guards' reports show, but for a stop. `reports`: of the nodes whose guards run."""
+    stopped = next((one for one in reports if one.stopped_by), None)
     for one in reports:
         yield from _problems_of_node(one, now, is_stopped=stopped is not None)
     lasts = [one.last for one in reports if one.last is not None]
@@ -176,8 +204,8 @@ def _problems_of_node(report: GuardReport, now: float, *, is_stopped: bool) -> I
     if pool is not None and (not report.versions or pool.use.mode != "rw"):
         if (not report.holds_versions or pool.use.room() >= Room.SHORT) and not report.cannot_run_out:
             yield from filter(None, [pool_problem(pool)])
-    elif pool is not None and pool.use.room() >= Room.LOW and not is_stopped:
-        what = f"the thin pool {pool.name} is nearly full, and has only protected versions left to delete"
+    elif pool is not None and pool.use.room() >= Room.LOW and report.writable_bytes is not None and not is_stopped:
+        what = f"the thin pool {pool.name} is nearly full, and writes will be stopped to save its versions"
         advice = advise_decision("find out why clients change so much, or make room", "thin-pool-full")
         yield Problem(THIN_POOL_FULL, node, what, f"it {pool.use}", advice)
     if report.lost_at is not None and abs(now - report.lost_at) < DAY_SECONDS:
@@ -185,6 +213,9 @@ def _problems_of_node(report: GuardReport, now: float, *, is_stopped: bool) -> I
         seen = f"that was {max(now - report.lost_at, 0) / 60:.0f} min ago, and {len(report.versions)} are left there"
         advice = advise_decision("find out what has changed so many files", "versions-lost")
         yield Problem(VERSIONS_LOST, node, what, seen, advice)
+    if report.audit_failure:
+        advice = advise_repair(node, f"on {node}, correct that. The guard tries again by itself")
+        yield Problem(AUDIT_FAILED, node, "changes to files are not recorded", report.audit_failure, advice)
     if report.own_failure:
         advice = advise_repair(node, f"on {node}, correct that. The guard tries again by itself")
         yield Problem(VERSIONS_UNGUARDED, node, "the guard of the versions has a fault", report.own_failure, advice)

@@ -7,6 +7,8 @@ from enum import IntEnum
 
 from attrs import frozen
 
+from states.model.when_full import WhenFull
+
 MIB = 1 << 20
 DAY_SECONDS = 86400
 STOPPING_SECONDS = 10
@@ -20,7 +22,7 @@ class Room(IntEnum):
 
     ENOUGH = 0
     LOW = 1  # versions that are not protected are deleted
-    SHORT = 2  # the clients' writes are stopped
+    SHORT = 2  # protected versions are deleted, or the clients' writes are stopped
     LAST = 3  # every version may be deleted, because a full pool takes the disk from DRBD
 
 
@@ -105,27 +107,70 @@ def parse_pool_status(sectors: int, status: str) -> PoolUse:
 
 
 @frozen
+class Snapshots:
+    """What takes room in a pool. `kept`: the last versions before ransomware. `in_use`: by a restore. `expired`: they
+    only wait for a quiet moment. `backup_at`: when a running backup has taken its snapshot."""
+
+    versions: Sequence[int]
+    kept: frozenset[int] = frozenset()
+    in_use: int | None = None
+    expired: frozenset[int] = frozenset()
+    backup_at: int | None = None
+
+    def in_order_of_loss(self) -> list[int]:
+        """Return the versions in the order in which they give way. The oldest one holds the most that no other has."""
+        return sorted(self.versions, key=lambda at: (at in self.kept, at == self.in_use, at not in self.expired, at))
+
+    def unprotected(self, now: float, protect_days: int) -> list[int]:
+        """Return those that go when room is LOW, in their order. The newest version is protected at any age. One from a
+        wrong clock is not the newest."""
+        needed = {*self.kept, self.in_use, max((at for at in self.versions if at <= now), default=None)}
+        old = (at for at in self.in_order_of_loss() if at in self.expired or now - at > protect_days * DAY_SECONDS)
+        return [at for at in old if at not in needed]
+
+
+@frozen
 class GuardAction:
-    """What the guard does next. `delete`: the time of the version to delete. `is_loss`: that version is protected."""
+    """What the guard does next. `delete`: the time of the version to delete. `is_loss`: the owner has asked to be
+    spared that. `ends_backup`: the backup's snapshot gives way."""
 
     delete: int | None = None
     is_loss: bool = False
     stop_writes: bool = False
+    ends_backup: bool = False
 
 
-def choose_guard_action(
-    room: Room, versions: Sequence[int], now: float, protect_days: int, *, may_stop: bool, in_use: int | None = None
-) -> GuardAction:
-    """Choose which version to delete, and whether to stop writes. The newest version is protected at any age, and so is
-    the one that a restore has `in_use`. Without `may_stop`, protected versions are deleted instead of stopping writes.
+def choose_guard_action(room: Room, there: Snapshots, now: float, protect_days: int, policy: WhenFull) -> GuardAction:
+    """Choose what gives way, and whether to stop writes.
 
-    Writes are stopped even if older versions are left, because deleting them has then not kept up with the clients."""
-    if room is Room.ENOUGH or not versions:
+    A chunk stays for as long as any snapshot has it. So a backup's snapshot takes its turn by its age, and it goes
+    before writes are stopped. At LAST nothing is waited for."""
+    if room is Room.ENOUGH:
         return GuardAction()
-    oldest_first, stops = sorted(versions), may_stop and room >= Room.SHORT
-    for at in [at for at in oldest_first if at <= now][:-1]:  # one from a wrong clock is not the newest
-        if at != in_use and now - at > protect_days * DAY_SECONDS:
-            return GuardAction(at, stop_writes=stops)
-    if room is Room.LAST or (room is Room.SHORT and not may_stop):
-        return GuardAction(min(oldest_first, key=lambda at: at == in_use), is_loss=True, stop_writes=stops)
-    return GuardAction(stop_writes=stops)
+    in_order, unprotected = there.in_order_of_loss(), there.unprotected(now, protect_days)
+    others = [at for at in in_order if at not in there.kept]
+    if policy is WhenFull.STOP_WRITES:
+        spare, stops = unprotected, room >= Room.SHORT and bool(in_order)
+    elif policy is WhenFull.GIVE_WAY and there.kept:  # the others go early, so that a stop does not wait for them
+        spare = [at for at in others if at != there.in_use]
+        stops = room is Room.LAST or (room is Room.SHORT and not spare and there.backup_at is None)
+    else:
+        spare, stops = in_order if room >= Room.SHORT else unprotected, False
+    victim = next(iter(spare or (in_order if room is Room.LAST else ())), None)
+    if victim is None:
+        is_backups_turn = room >= Room.SHORT or policy is WhenFull.STOP_WRITES
+    else:
+        is_backups_turn = room is Room.LAST or (victim not in there.expired and victim > (there.backup_at or 0))
+    ends_backup = there.backup_at is not None and is_backups_turn
+    if victim is None or (ends_backup and room is not Room.LAST):
+        return GuardAction(stop_writes=stops, ends_backup=ends_backup)
+    is_loss = victim in there.kept or (policy is not WhenFull.GIVE_WAY and victim not in unprotected)
+    return GuardAction(victim, is_loss, stops, ends_backup)
+
+
+def writable_bytes(use: PoolUse, there: Snapshots, now: float, protect_days: int, policy: WhenFull) -> int | None:
+    """Return how much clients can write before they are stopped. None if they will not be, or if something gives way
+    first, which frees an unknown amount."""
+    action = choose_guard_action(Room.SHORT, there, now, protect_days, policy)
+    is_known = action.stop_writes and action.delete is None and not use.is_broken
+    return max(use.bytes_above(Room.SHORT), 0) if is_known else None

@@ -5,17 +5,25 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from states.abilities.versions.problems import CONVERT, GuardReport
-from states.abilities.versions.room import DAY_SECONDS, Room, least_free_bytes
+from states.abilities.versions.room import MIB, Room, least_free_bytes
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused, WantedResource
 from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.size_format import format_size
 from states.rules.backup import refuse_backup
 
+WORTH_A_TRIM_BYTES = 16 * MIB
+
 
 def refusal(what: str, seen: str, advice: str | Advice) -> Refused:
     """Return a refusal by version-needs-room, the one rule about versions."""
     return Refused("version-needs-room", what, seen, advice)
+
+
+def refuse_to_lose_kept(what: str) -> Refused:
+    """Return the refusal of what would delete the last version before ransomware."""
+    advice = Advice("to restore the files, or to give them up", orchestrate_command("ransomware"))
+    return refusal(what, "the last version before ransomware is kept until you decide", advice)
 
 
 def nodes_for_version(
@@ -48,35 +56,32 @@ def _why_none_for(facts: ClusterFacts, wanted: WantedResource, node: str, report
     return "its copy may lack writes" if refuse_backup(facts, wanted, node) else ""
 
 
-def choose_trim(
-    reports: Collection[GuardReport], why_not: Mapping[str, str], used_bytes: int, now: float
-) -> bool | Refused:
-    """Decide whether to trim the file system first. A volume keeps the room of deleted files until it is trimmed. That
-    is done before the first version of a day, if it frees much. Both nodes have to get the version, because a resync
-    would write zeros instead.
+def choose_trim(reports: Collection[GuardReport], why_not: Mapping[str, str], freed_bytes: int) -> bool | Refused:
+    """Decide whether to trim the file system first. A volume keeps the room of deleted files until it is trimmed, and a
+    version would keep it after that. `freed_bytes`: since the last trim. Both nodes have to get the version, because a
+    resync would write zeros instead.
 
     The very first version waits for that, because a volume that was thick takes all its room."""
-    is_first = all(one.last is None or one.last // DAY_SECONDS != now // DAY_SECONDS for one in reports)
-    frees_much = any(
-        one.pool is not None and one.mapped_bytes - used_bytes > least_free_bytes(Room.LOW, one.pool.use.size_bytes)
-        for one in reports
-    )
+    pools = (one.pool.use.size_bytes for one in reports if one.pool is not None)
+    frees_much = any(freed_bytes > least_free_bytes(Room.LOW, size) for size in pools)
     missing = next((node for node, why in why_not.items() if why), "")
     if frees_much and missing and all(one.last is None for one in reports):
         seen = f"the volume has to be trimmed first, which needs {missing}: {why_not[missing]}"
         return refusal("take a version", seen, Advice("to see what is wrong", STATUS))
-    return is_first and frees_much and not missing
+    return freed_bytes > WORTH_A_TRIM_BYTES and not missing
 
 
 def refuse_restore_without_room(
-    reports: Collection[GuardReport], written_bytes: int, *, destroys: bool
+    reports: Collection[GuardReport], written_bytes: int, at: int, *, destroys: bool
 ) -> Refused | None:
     """Refuse a restore that the pools have no room for. `destroys`: the restore overwrites or deletes files, so a
-    version is taken first. All that it writes then takes new room."""
+    version is taken first. All that it writes then takes new room. Versions before `at`, which it reads, can give
+    way to it."""
     advice = "to give up what is overwritten, and all later versions, type the same with --discard-newer"
     for one in reports:
         spare = max(one.pool.use.bytes_above(Room.SHORT), 0) if one.pool is not None else 0
-        if written_bytes > spare:
+        has_older = one.writable_bytes is None and min(one.versions, default=at) < at
+        if written_bytes > spare and not has_older:
             sizes = f"{format_size(spare / 1024)}, and {format_size(written_bytes / 1024)}"
             return refusal("restore", f"the pool of {one.node} has room for {sizes} are to be written", advice)
         if destroys and one.stopped_by:

@@ -9,8 +9,8 @@ from states.model.goal import Refused
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_decision, advise_repair, orchestrate_command
 
-ACCOUNT_CONFLICT = ProblemKind("account-conflict", Severity.WARNING)
-ACCOUNTS_BEHIND = ProblemKind("accounts-behind", Severity.WARNING)
+ACCOUNT_CONFLICT = ProblemKind("account-conflict", Severity.WARNING, is_private=True)
+ACCOUNTS_BEHIND = ProblemKind("accounts-behind", Severity.WARNING, is_private=True)
 ACCOUNTS_EXPORTED = ProblemKind("accounts-exported", Severity.WARNING)
 ACCOUNTS_UNTRUSTED = ProblemKind("accounts-untrusted", Severity.WARNING)
 ACCOUNTS_WENT_BACK = ProblemKind("accounts-went-back", Severity.WARNING)

@@ -1,0 +1,70 @@
+"""Turns Samba's reports into events, and writes them to the log. Runs in a thread of a node's guard."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from attrs import Factory, define
+
+from orchestrator.abilities.audit import places
+from orchestrator.abilities.audit.events import MARK, FileEvent, parse_samba_line
+from orchestrator.abilities.audit.log import AuditLog
+from orchestrator.abilities.audit.owners_samba import OwnersSamba
+from orchestrator.abilities.audit.spool import Spool
+from orchestrator.abilities.versions.settings import GuardSettings
+from orchestrator.abilities.versions.store import read_note, replace_file
+
+BATCH_SECONDS = 0.1
+SETTINGS_SECONDS = 30.0
+"""So soon a change of the owner's `log level` holds."""
+
+
+@define
+class Recorder:
+    """`hear`: gets each batch of events, and must not wait. `failure`: why the log cannot be written."""
+
+    settings: GuardSettings
+    hear: Callable[[list[FileEvent]], None]
+    samba: OwnersSamba = Factory(lambda self: OwnersSamba.read(Path(self.settings.smb_conf)), takes_self=True)
+    mounts: dict[str, str] = Factory(
+        lambda self: {one.name: one.real_path for one in self.settings.mounts}, takes_self=True
+    )
+    failure: str = ""
+
+    def run(self) -> None:
+        """Record for ever. Raises OSError if the reports cannot be read."""
+        places.SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
+        spool, log = Spool(places.SPOOL_FILE), AuditLog(places.LOG_DIR, self.settings.rules.audit_days)
+        settings_at = -SETTINGS_SECONDS
+        try:
+            while True:
+                if is_due := time.monotonic() - settings_at >= SETTINGS_SECONDS:
+                    settings_at = time.monotonic()
+                    self._tell_samba_where_to_report()
+                now, guest = time.time(), self.samba.guest
+                lines = (line for line in spool.take_lines() if MARK in line)
+                events = [one for line in lines if (one := parse_samba_line(line, now, self.mounts, guest))]
+                self.hear(events)
+                self._write(log, events, trims=is_due)
+                time.sleep(BATCH_SECONDS)  # so that a busy smbd does not wake this thread for each line
+                spool.wait(SETTINGS_SECONDS)
+        finally:
+            spool.close()
+
+    def _tell_samba_where_to_report(self) -> None:
+        """Each smbd notices the new file by itself: a new one at once, and the others within three minutes."""
+        self.samba = OwnersSamba.read(Path(self.settings.smb_conf))
+        if read_note(places.LOG_LEVEL_FILE) != self.samba.lines_for_audit.strip():
+            replace_file(places.LOG_LEVEL_FILE, self.samba.lines_for_audit)
+
+    def _write(self, log: AuditLog, events: list[FileEvent], *, trims: bool) -> None:
+        try:
+            if trims:
+                log.trim(time.time())
+            log.append(events)
+        except OSError as error:  # the watch for ransomware has to go on
+            self.failure = f"{places.LOG_DIR} cannot be written: {error.strerror}"
+        else:
+            self.failure = "" if events else self.failure

@@ -1,0 +1,209 @@
+"""`orchestrate ransomware`: shows what was damaged, restores it, and ends the alarm."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from functools import partial
+from pathlib import Path
+
+import anyio
+import click
+from attrs import asdict
+
+from orchestrator.abilities.ransomware.job import end_incidents, read_standing, restore_damaged, undo_on_node
+from orchestrator.abilities.versions.copy_back import CHANGED, DELETED, FAILED, KEPT, NEW
+from orchestrator.abilities.versions.pair import VersionedPair
+from orchestrator.abilities.versions.paths import as_typed, format_time
+from orchestrator.abilities.versions.restore import Changes
+from orchestrator.advice_output import add_current_config_flag
+from orchestrator.cli.busy_notice import run_with_busy_notice
+from orchestrator.cli.common import confirm_or_abort
+from orchestrator.cli.invocation import carry_out_job
+from orchestrator.cli.progress_bars import progress_bars
+from orchestrator.cli.suggesting_group import SuggestingGroup
+from orchestrator.cli.versions import (
+    SOMETHING_TO_DO,
+    changes_to_json,
+    json_option,
+    lines_of_changes,
+    open_pair,
+    read_versions_config,
+    shown,
+    yes_option,
+)
+from orchestrator.config import Config
+from orchestrator.errors import StepFailedError
+from states.abilities.ransomware.incident import SPARED_SECONDS, Incident, last_good_version
+from states.model.size_format import format_size
+
+Options = dict[str, Path | None]
+NOTHING = "No ransomware has been noticed."
+HEADINGS = {
+    NEW: "bring back",
+    CHANGED: "overwrite",
+    DELETED: "delete, as they are unreadable copies",
+    KEPT: "leave as they are",
+    FAILED: "cannot restore",
+}
+WAYS_ON = """Disconnect the infected machine, and then choose:
+  To restore just these files: orchestrate ransomware restore
+  If it was ordinary work:     orchestrate ransomware false-alarm"""
+WAY_TO_END = """Clean the infected machine, and give its user a new password.
+  To let that user in again: orchestrate ransomware end"""
+
+
+@click.group(cls=SuggestingGroup, invoke_without_command=True)
+@json_option
+@click.pass_context
+def ransomware(ctx: click.Context, as_json: bool) -> int:
+    """Show who has made files unreadable, and which version is kept. The exit code is 10 while you have to decide.
+
+    It needs [versions] in cluster.toml. To read what is noticed: `orchestrate explain ransomware`."""
+    if ctx.invoked_subcommand is not None:
+        return 0
+    config, _ = read_versions_config(ctx.obj)
+    pair, standing = anyio.run(_read, config)
+    if as_json:
+        listed = [_incident_to_json(config, pair, one) for one in standing]
+        click.echo(json.dumps({"incidents": listed, "writes_stopped": pair.is_stopped, "not_asked": pair.not_asked}))
+    else:
+        click.echo(add_current_config_flag("\n".join(_describe(config, pair, standing))))
+    return SOMETHING_TO_DO if standing else 0
+
+
+async def _read(config: Config) -> tuple[VersionedPair, list[Incident]]:
+    async with open_pair(config) as pair:
+        return pair, await read_standing(pair)
+
+
+def _incident_to_json(config: Config, pair: VersionedPair, incident: Incident) -> dict[str, object]:
+    return {
+        "client": incident.client and asdict(incident.client),
+        "node": incident.node,
+        "noticed_at": incident.noticed_at,
+        "began_at": incident.began_at,
+        "count": incident.count,
+        "examples": [as_typed(config, one) for one in incident.examples],
+        "version": last_good_version(incident, pair.versions),
+        "restored_at": incident.restored_at or None,
+    }
+
+
+def _describe(config: Config, pair: VersionedPair, standing: Sequence[Incident]) -> Iterator[str]:
+    for one in standing:
+        files, noticed, began = f"at least {one.count} files", format_time(one.noticed_at), format_time(one.began_at)
+        if one.client is None:
+            yield f"At {noticed}, {one.node} found {files} that have become unreadable since {began}."
+            yield "Samba has not reported that, so it was done over NFS, on a node, or slowly. Nobody is locked out."
+        else:
+            yield f"{shown(str(one.client))} has made {files} unreadable, from {began} on."
+            who = shown(one.client.user) + " is locked out" if one.client.is_known else "That machine can only read"
+            yield f"{who} since {noticed}."
+        yield from (f"  {shown(as_typed(config, path))}" for path in one.examples[:5])
+        good = last_good_version(one, pair.versions)
+        if one.restored_at:
+            yield f"These files were restored at {format_time(one.restored_at)}."
+        elif good is None or good > one.began_at:
+            yield "No version from before the damage is left. Try: orchestrate backups restore PATH"
+        else:
+            yield f"The version of {format_time(good)} is kept, and scheduled backups wait, until you decide."
+    if pair.is_stopped and standing:
+        yield "All clients can only read, because the pool has no other room for that version."
+    yield from (f"{node} could not be asked." for node in pair.not_asked)
+    yield NOTHING if not standing else WAYS_ON if any(one.is_undecided for one in standing) else WAY_TO_END
+
+
+@ransomware.command()
+@click.option("--plan", "only_plan", is_flag=True, help="Only show what would be restored. Changes nothing.")
+@yes_option
+@json_option
+@click.pass_obj
+def restore(obj: Options, only_plan: bool, yes: bool, as_json: bool) -> int:
+    """Restore just the damaged files, with owners and ACLs. All other work stays.
+
+    It shows what it will do, and asks. If it is interrupted, type it again: it continues."""
+    config, settings = read_versions_config(obj)
+
+    async def compare() -> tuple[VersionedPair, list[Incident], Changes | None]:
+        async with open_pair(config) as pair:
+            undecided = [one for one in await read_standing(pair) if one.is_undecided]
+            if not undecided:
+                return pair, undecided, None
+            plan = partial(undo_on_node, pair, undecided, lambda _: None, writes=False)
+            return pair, undecided, await run_with_busy_notice("comparing the files", plan)
+
+    pair, undecided, plan = anyio.run(compare)
+    if plan is None:
+        nothing = {"done": not only_plan, **changes_to_json({"counts": {}, "written_bytes": 0, "listed": []})}
+        click.echo(json.dumps(nothing) if as_json else "Nothing to do: no damage waits for a restore.")
+        return 0
+    changes = _with_typed_paths(config, plan)
+    if not (as_json and (only_plan or yes)):
+        click.echo("\n".join(lines_of_changes(changes, HEADINGS)) or "No damaged file is left.", err=as_json)
+    if not pair.has_room_for(plan["written_bytes"]):
+        click.echo("The pool has no room for a version of the damaged files, so this cannot be undone.", err=True)
+    if not only_plan:
+        if not yes:
+            confirm_or_abort(f"Restore these files, and write {format_size(plan['written_bytes'] / 1024)}?")
+        with progress_bars(in_bytes=False) as progress:
+            job = partial(restore_damaged, settings=settings, plan=plan, show=partial(progress, "restoring"))
+            changes = _with_typed_paths(config, carry_out_job(obj, config, job))
+    if as_json:
+        click.echo(json.dumps({"done": not only_plan, **changes_to_json(changes)}))
+    elif not only_plan:
+        click.echo(add_current_config_flag("\n".join(_describe_restored(changes, undecided))))
+    return SOMETHING_TO_DO if only_plan else StepFailedError.code if FAILED in changes["counts"] else 0
+
+
+def _with_typed_paths(config: Config, changes: Changes) -> Changes:
+    return changes | {"listed": [(kind, as_typed(config, path), why) for kind, path, why in changes["listed"]]}
+
+
+def _describe_restored(changes: Changes, incidents: Sequence[Incident]) -> Iterator[str]:
+    yield f"Restored {sum(changes['counts'].get(kind, 0) for kind in (NEW, CHANGED))} files and folders."
+    if FAILED in changes["counts"]:
+        yield from lines_of_changes(changes, {FAILED: HEADINGS[FAILED]})
+        yield "Correct that, and type the same again. To give these files up instead: orchestrate ransomware end"
+    elif any(one.client for one in incidents):
+        yield WAY_TO_END
+
+
+@ransomware.command()
+@yes_option
+@json_option
+@click.pass_obj
+def end(obj: Options, yes: bool, as_json: bool) -> int:
+    """End the alarm, and let the user in again. Type it when the infected machine is clean."""
+    return _end(obj, yes=yes, as_json=as_json, is_false_alarm=False)
+
+
+@ransomware.command("false-alarm")
+@yes_option
+@json_option
+@click.pass_obj
+def false_alarm(obj: Options, yes: bool, as_json: bool) -> int:
+    """Say that it was ordinary work. The user is let in again, and may go on with that work for an hour."""
+    return _end(obj, yes=yes, as_json=as_json, is_false_alarm=True)
+
+
+def _end(obj: Options, *, yes: bool, as_json: bool, is_false_alarm: bool) -> int:
+    config, _ = read_versions_config(obj)
+    standing = anyio.run(_read, config)[1]
+    if not yes and any(one.is_undecided for one in standing):
+        confirm_or_abort("The files stay as they are, and the last version before the change may be deleted. Go on?")
+    told: Sequence[str] = config.storage_nodes
+    if standing:
+        job = partial(end_incidents, names=[one.name for one in standing], is_false_alarm=is_false_alarm)
+        told = carry_out_job(obj, config, job, notice="telling the nodes")
+    lines = ["The alarm has ended." if standing else f"Nothing to do. {NOTHING}"]
+    lines += dict.fromkeys(f"{shown(str(one.client))} can write again." for one in standing if one.client)
+    if standing and is_false_alarm:
+        lines.append(f"The same work raises no alarm for {SPARED_SECONDS // 60} min.")
+    lines += [
+        f"{node} cannot be reached, and learns that when it is back."
+        for node in config.storage_nodes
+        if node not in told
+    ]
+    click.echo(json.dumps({"ended": len(standing), "nodes": list(told)}) if as_json else "\n".join(lines))
+    return 0

@@ -1,0 +1,43 @@
+"""The alarm about ransomware. Only its evidence names people and files."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from states.abilities.ransomware.incident import Incident
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.utc_time import format_utc
+
+RANSOMWARE = ProblemKind("ransomware", Severity.CRITICAL, comes_first=True, is_private=True, fails_status=True)
+SHOW, END = orchestrate_command("ransomware"), orchestrate_command("ransomware", "end")
+
+
+def describe_incident(incident: Incident) -> str:
+    """Return who has damaged how many files, and when."""
+    example = f", such as {incident.examples[0].partition('/')[2]!r}" if incident.examples else ""
+    files = f"at least {incident.count} files{example}"
+    if incident.client is None:
+        return f"a comparison on {incident.node} has found {files}, damaged since {format_utc(incident.began_at)}"
+    return f"{incident.client} has damaged {files}, and was stopped at {format_utc(incident.noticed_at)}"
+
+
+def ransomware_problem(resource: str, incidents: Sequence[Incident]) -> Problem | None:
+    """Return the one alarm for all incidents that have not ended."""
+    standing = [one for one in incidents if not one.ended_at]
+    if not standing:
+        return None
+    seen = "; ".join(dict.fromkeys(map(describe_incident, standing)))
+    undecided = [one for one in standing if one.is_undecided]
+    if not undecided:
+        task = ManualTask(ManualTaskKind.DECIDE, "clean the infected machine, and give its user a new password")
+        advice = Advice("to let that user in again", END, first=task)
+        what = "the damaged files are restored, and the user who damaged them is still locked out"
+        return Problem(RANSOMWARE, resource, what, seen, advice, Severity.WARNING)
+    if all(one.client for one in undecided):
+        what, task_words = "a client has made files unreadable, and is locked out", "disconnect that machine"
+    else:
+        what = "files have been made unreadable, and whatever does that is not stopped"
+        task_words = "find the machine that does it, and disconnect it. It may be an NFS client"
+    advice = Advice("to see the damage, and how to undo it", SHOW, first=ManualTask(ManualTaskKind.DECIDE, task_words))
+    return Problem(RANSOMWARE, resource, f"this looks like ransomware: {what}", seen, advice)

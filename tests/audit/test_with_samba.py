@@ -1,0 +1,93 @@
+"""What Debian's Samba reports with our smb.conf, and whom it refuses after a lock-out."""
+
+from __future__ import annotations
+
+import pytest
+
+from orchestrator.abilities.audit import places
+from orchestrator.abilities.audit.events import parse_samba_line
+from orchestrator.abilities.audit.owners_samba import OwnersSamba
+from orchestrator.abilities.ransomware import lock_out
+from orchestrator.abilities.ransomware import places as ransomware_places
+from orchestrator.abilities.versions.places import ROOM_FILE
+from orchestrator.text.node_parts import PLACES
+from orchestrator.text.read_shell_scripts import PACKAGE
+from states.abilities.ransomware.incident import Client
+from tests.ransomware.files_support import use_records_in
+from tests.users.pair_support import CLUSTER, started_pair
+
+pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
+MORE = "[samba]\nstreams = true\n[supervise]\non_nodes = true\n[versions]\n"
+
+
+@pytest.fixture(scope="module")
+def pair(tmp_path_factory):
+    with started_pair(tmp_path_factory.mktemp("audit")) as made:
+        made.path.write_text(CLUSTER + MORE)
+        made.first.write(str(places.LOG_LEVEL_FILE), OwnersSamba().lines_for_audit)
+        made.serve(made.first)
+        for name in ("anna", "bob"):
+            made.type(f"user add {name}", "word")
+        yield made
+
+
+def can(pair, user, command):
+    return pair.can(user, "word", command, share="described")
+
+
+def test_changes_are_reported_and_reading_is_not(pair):
+    work = 'mkdir "Größe [1]"; put /etc/hosts a; put /etc/hosts a:note; get a /dev/null; ls; rename a "Größe [1]/b"; deltree "Größe [1]"'
+    assert can(pair, "bob", work)
+    lines = pair.first.read(str(places.SPOOL_FILE)).splitlines()
+    events = [one for line in lines if (one := parse_samba_line(line, 0, {"files": "/srv/files"}, "nobody"))]
+    assert [(one.action.value, one.path, one.target) for one in events] == [
+        ("created", "files/all/Größe [1]", ""),
+        ("wrote", "files/all/a", ""),
+        ("moved", "files/all/a", "files/all/Größe [1]/b"),
+        ("deleted", "files/all/Größe [1]/b", ""),
+        ("deleted", "files/all/Größe [1]", ""),
+    ]
+    assert {(one.client.user, one.client.address, one.client.is_known) for one in events} == {
+        ("bob", "127.0.0.1", True)
+    }
+    assert "orchestrate|" not in pair.first.run("cat /var/log/samba/log.*").stdout
+
+
+def restrict(pair, tmp_path, monkeypatch, clients, *, limits_room=False):
+    """The guard's files are written here, and copied."""
+    with monkeypatch.context() as patch:
+        use_records_in(tmp_path, patch)
+        lock_out.write_restrictions({None: ""}, clients, limits_room=limits_room)
+    top = tmp_path / "records"
+    pair.first.run('rm -rf "$1"', str(ransomware_places.FOLDER), check=True)
+    for path in top.rglob("*.conf"):
+        pair.first.write(f"/{path.relative_to(top)}", path.read_text().replace(str(top), ""))
+
+
+def test_only_who_is_locked_out_is_refused(pair, tmp_path, monkeypatch):
+    def writers():
+        return [name for name in ("anna", "bob") if can(pair, name, f"put /etc/hosts {name}")]
+
+    restrict(pair, tmp_path, monkeypatch, [Client("bob", "10.0.0.7"), Client("nobody", "10.0.0.8", is_known=False)])
+    assert writers() == ["anna"]
+    restrict(pair, tmp_path, monkeypatch, [Client("nobody", "127.0.0.1", is_known=False)])
+    assert (writers(), can(pair, "bob", "get anna /dev/null")) == ([], True)
+    restrict(pair, tmp_path, monkeypatch, [])
+    assert writers() == ["anna", "bob"]
+
+
+def test_clients_see_the_room_before_a_stop(pair, tmp_path, monkeypatch):
+    pair.first.write(PLACES["FREE_ROOM_PROGRAM"], (PACKAGE / "abilities/versions/free_room.sh").read_text(), 0o755)
+    pair.first.write(str(ROOM_FILE), "4321\n")
+    restrict(pair, tmp_path, monkeypatch, [], limits_room=True)
+    assert (
+        "of size 1024. 4321 blocks available"
+        in pair.first.run("smbclient //127.0.0.1/described -U anna%word -c ls").stdout
+    )
+
+
+def test_a_silent_client_is_asked_within_a_minute(pair):
+    with pair.session("anna", "word", share="described"):
+        timer = pair.first.run("ss -Htno state established sport 445").stdout
+    assert "timer:(keepalive," in timer
+    assert "119min" not in timer, timer

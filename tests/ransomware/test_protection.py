@@ -1,0 +1,149 @@
+"""The guard's records of ransomware, its lock-out, and when it lets a version go."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import time
+from unittest.mock import Mock
+
+import pytest
+from attrs import evolve
+
+from orchestrator.abilities.ransomware import places, protection, version_check
+from orchestrator.abilities.ransomware.protection import Protection
+from orchestrator.abilities.ransomware.records import delivery_script, read_incidents
+from orchestrator.abilities.ransomware.version_check import VersionCheck, damage_up_to_alarm
+from orchestrator.abilities.versions.background import Job
+from orchestrator.abilities.versions.places import version_folder
+from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
+from orchestrator.config.versions import VersionsSection
+from states.abilities.ransomware.incident import Client, Incident, Touch, kept_versions, merge_incidents
+from states.abilities.ransomware.problems import ransomware_problem
+from states.model.problem import Severity
+from tests.ransomware.files_support import BOB, Office, overwrite
+
+INCIDENT = Incident("1", 2000.0, 1500.0, "nas01", BOB, 20, ("files/a'b\n.txt",), (Touch(1500.0, "files/a"),))
+
+
+@pytest.fixture
+def office(tmp_path, monkeypatch):
+    return Office(tmp_path, monkeypatch)
+
+
+@pytest.fixture
+def guard(office, tmp_path, monkeypatch):
+    """Its jobs run at once, but for those that never end."""
+    (tmp_path / "smb.conf").write_text("[global]\n  Invalid Users = root\n[other]\ninvalid users = x\n")
+    mounts = (VersionedMount("files", str(office.now)),)
+    settings = GuardSettings(VersionsSection(), {}, mounts, "r0", (None, "@temps"), str(tmp_path / "smb.conf"))
+    monkeypatch.setattr(Job, "start", lambda _, work: work.__name__ in ("run", "_judge_for_ever") or work())
+    monkeypatch.setattr(protection, "run_on_peer", Mock())
+    monkeypatch.setattr(protection.writers, "reload_shares", Mock())
+    return Protection(settings, "nas01", office.versions, {str(office.now)})
+
+
+def deliver(guard, incident):
+    subprocess.run(["sh"], input=delivery_script([incident]), text=True, check=True)
+    guard.turn()
+
+
+def test_a_lock_out_repeats_the_owners_lists_outlasts_a_restart_and_ends_by_a_decision(guard):
+    guard.raise_incident(1500.0, ["files/a"], BOB)
+    assert 'invalid users = root "bob"\n' in places.share_file(None).read_text()
+    assert 'invalid users = @temps "bob"\n' in places.share_file("@temps").read_text()
+    assert (places.UNDECIDED_FILE.exists(), protection.run_on_peer.call_count) == (True, 1)
+    (incident,) = Protection(guard.settings, "nas01").incidents
+    deliver(guard, evolve(incident, restored_at=time.time()))
+    assert (places.UNDECIDED_FILE.exists(), "bob" in places.share_file(None).read_text()) == (False, True)
+    at_reload = []
+    protection.writers.reload_shares.side_effect = lambda _: at_reload.append(places.share_file(None).read_text())
+    deliver(guard, evolve(incident, ended_at=time.time()))
+    deliver(guard, incident)  # from a node that was off
+    assert [text.partition("\n")[0] for text in at_reload] == ["invalid users = root"]
+    assert not any((places.STANDING_FILE.exists(), *places.SHARES_DIR.iterdir(), *places.INBOX_DIR.iterdir()))
+
+
+def test_of_guests_only_the_machine_is_stopped(guard):
+    deliver(guard, evolve(INCIDENT, client=Client("nobody", "10.0.0.9", is_known=False)))
+    assert "nobody" not in places.share_file(None).read_text()
+    assert (places.MACHINES_DIR / "10.0.0.9.conf").read_text().startswith("read only = yes")
+
+
+def test_a_damaged_record_is_skipped(guard):
+    deliver(guard, INCIDENT)
+    (places.INCIDENTS_DIR / "2").write_text('{"name": ')
+    assert read_incidents() == [INCIDENT]
+
+
+def test_copies_merge_in_any_order():
+    other = evolve(INCIDENT, touches=(Touch(1600.0, "files/b", "files/c"),), restored_at=3000.0)
+    (merged,) = merge_incidents([INCIDENT, Incident.from_json(json.loads(json.dumps(other.to_json())))])
+    assert [merged] == merge_incidents([other, INCIDENT])
+    assert (len(merged.touches), merged.is_undecided) == (2, False)
+
+
+def test_the_last_version_before_the_damage_is_kept_until_a_decision():
+    assert kept_versions([INCIDENT], [1000, 1400, 1600]) == {1400}
+    assert kept_versions([INCIDENT], [1600, 1700]) == {1600}
+    assert not kept_versions([evolve(INCIDENT, ended_at=3000.0)], [1400])
+
+
+def test_the_alarm_names_people_and_files_only_in_its_evidence():
+    problem = ransomware_problem("r0", [INCIDENT])
+    assert problem.evidence == (
+        'bob at PC-BOB (10.0.0.7) has damaged at least 20 files, such as "a\'b\\n.txt", and was stopped at 1970-01-01 00:33 UTC'
+    )
+    assert "bob" not in problem.what + problem.remedy
+    assert ransomware_problem("r0", [evolve(INCIDENT, restored_at=1.0)]).severity is Severity.WARNING
+    assert ransomware_problem("r0", [evolve(INCIDENT, ended_at=1.0)]) is None
+
+
+@pytest.fixture
+def check(guard, office, monkeypatch):
+    def compare_here(*argv):
+        request = json.loads(argv[-1])
+        tops = {"files": tuple(version_folder("files", request[key]) for key in ("old", "new"))}
+        return json.dumps({"result": {"damaged": damage_up_to_alarm(tops, request["old"]), "seconds": 0}})
+
+    monkeypatch.setattr(version_check, "run", compare_here)
+    monkeypatch.setattr(
+        version_check, "mount_points", lambda: {str(version_folder("files", at)) for at in office.versions}
+    )
+    return VersionCheck(guard)
+
+
+def test_slow_damage_adds_up_and_the_version_before_its_beginning_is_kept(office, guard, check):
+    names = office.fill()
+    check.turn(office.versions)
+    for part in range(3):
+        assert not guard.incidents
+        for name in names[part * 8 : part * 8 + 8]:
+            overwrite(office, name)
+        office.take()
+        check.turn(office.versions)
+    assert kept_versions(guard.incidents, office.versions) == {office.versions[0]}
+
+
+@pytest.mark.parametrize("count", [3, 30])
+def test_the_last_version_gives_way_only_after_a_sample_of_the_present(office, guard, check, count):
+    for name in office.fill()[:count]:
+        overwrite(office, name)
+    (at,) = office.versions
+    assert not check.may_give_way(at, [at], 60)
+    assert check.may_give_way(at, [at], 60)
+    assert kept_versions(guard.incidents, [at]) == ({at} if count == 30 else set())
+
+
+def test_damage_that_the_owner_has_accepted_is_not_found_again(office, guard, check):
+    names = office.fill()
+    check.turn(office.versions)
+    for name in names[:30]:
+        overwrite(office, name)
+    office.take()
+    check.turn(office.versions)
+    deliver(guard, evolve(guard.incidents[0], ended_at=office.versions[-1] + 0.5))
+    for _ in range(2):
+        office.take()
+        check.turn(office.versions)
+    assert (len(guard.incidents), check.baseline(office.versions)) == (1, office.versions[-1])
