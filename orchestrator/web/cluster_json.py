@@ -18,6 +18,7 @@ from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.node.job_record import describe_job
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.node.records import drill_to_json
+from orchestrator.probes.all_probes import PROBES
 from orchestrator.render.addresses import describe_move
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, SnapshotBoard
 from orchestrator.supervisor.observe.condition_tracker import moving_addresses
@@ -53,6 +54,11 @@ MAX_TOLD_INCIDENTS = 50
 LEASE_COMMANDS = frozenset({"up", "down", "restart", "move", "recover-splitbrain", "verify"})
 """Commands that take the lease of the cluster."""
 UNWATCHED_STATUS = ("unseen", "It is not watched now.", "")
+ONLY_AFTER_LOGIN = (
+    "This names people or files, so it is shown only if the page has a password. `orchestrate status` shows it."
+)
+PRIVATE_CODES = frozenset(kind.code for one in PROBES if one.alarm for kind in one.alarm.kinds if kind.is_private)
+"""An alarm of an earlier supervisor has kept only the code of its kind."""
 URGENCY_BY_SEVERITY = {Severity.CRITICAL: "now", Severity.WARNING: "soon", Severity.NOTICE: "busy"}
 """How soon somebody has to come, as docs/alarms.md says it."""
 
@@ -172,9 +178,14 @@ def history_section(shown: PublishedSnapshot, history: History) -> Document:
 
 
 def cluster_page_sections(
-    name: str, shown: PublishedSnapshot | None, absent: tuple[str, str, str] = UNWATCHED_STATUS
+    name: str,
+    shown: PublishedSnapshot | None,
+    absent: tuple[str, str, str] = UNWATCHED_STATUS,
+    *,
+    has_login: bool = False,
 ) -> Document:
-    """All of one cluster but its split brains and its history, by parts that change on their own."""
+    """All of one cluster but its split brains and its history, by parts that change on their own. Names of people and
+    files are only for somebody who `has_login`."""
     if shown is None:
         return {
             "head": {
@@ -187,11 +198,18 @@ def cluster_page_sections(
     by_hand = readiness is not None and readiness.answer is TakeOver.BY_HAND
     return {
         "head": _cluster_header_json(shown, readiness),
-        "alarms": [_alarm_to_json(shown, alarm) for alarm in worst_first(snapshot.alarms)],
+        "alarms": [
+            _alarm_to_json(shown, one if has_login else _without_names(one)) for one in worst_first(snapshot.alarms)
+        ],
+        "figures": snapshot.figures,
         "nodes": [one | {"by_hand": by_hand} for one in nodes_to_json(shown, readiness.ready if readiness else ())],
         "resources": resources_to_json(shown),
         "moves": list(_recent_state_changes(snapshot)),
     }
+
+
+def _without_names(alarm: Problem) -> Problem:
+    return evolve(alarm, evidence=ONLY_AFTER_LOGIN) if alarm.code in PRIVATE_CODES else alarm
 
 
 def describe_jobs(facts: ClusterFacts) -> str:
@@ -217,6 +235,9 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
         **({"moved": moved} if recorded_move(snapshot.facts).node else {}),
         "name": snapshot.cluster,
         "outlook": outlook,
+        "sessions": sum(counts)
+        if (counts := [one.sessions for one in snapshot.loads if one.sessions is not None])
+        else None,
         "places": places_of_clients(shown.config),
         "device": describe_deciding_device(snapshot.goal, snapshot.facts),
         "need": urgency_level(snapshot),

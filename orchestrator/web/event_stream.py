@@ -79,7 +79,8 @@ def format_server_sent_event(name: str, text: str) -> bytes:
 class ClusterChangeTracker:
     """One cluster as it was last sent to one page."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, has_login: bool = False) -> None:
+        self._has_login = has_login
         self._sent: dict[str, str] = {}
         self._facts: ClusterFacts | None = None
         self._splits = "[]"
@@ -94,7 +95,8 @@ class ClusterChangeTracker:
         absent: tuple[str, str, str] = UNWATCHED_STATUS,
     ) -> str:
         """The parts that have changed, as one JSON object; "" if there are none."""
-        found = {key: compact_json(value) for key, value in cluster_page_sections(name, shown, absent).items()}
+        sections = cluster_page_sections(name, shown, absent, has_login=self._has_login)
+        found = {key: compact_json(value) for key, value in sections.items()}
         if shown is not None:
             if shown.snapshot.facts is not self._facts:
                 self._facts, self._splits = shown.snapshot.facts, compact_json(split_brains_to_json(shown, now))
@@ -110,11 +112,11 @@ class ClusterChangeTracker:
 
 
 async def stream_page_events(
-    rows: ClusterRowCache, clock: Callable[[], WallAndMonotonicTime], wanted: str
+    rows: ClusterRowCache, clock: Callable[[], WallAndMonotonicTime], wanted: str, *, has_login: bool = False
 ) -> AsyncGenerator[bytes]:
     """Yield the server-sent events for one page: everything at first, then each change. `wanted`: the cluster that is
     looked at; "" for the only one there is."""
-    board, sent, view = rows.board, dict[str, str](), ClusterChangeTracker()
+    board, sent, view = rows.board, dict[str, str](), ClusterChangeTracker(has_login=has_login)
     yield b"retry: 1000\n\n"
     board.open_pages += 1
     try:

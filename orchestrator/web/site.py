@@ -70,7 +70,9 @@ class StatusWebSite:
 
             self._rows = self._rows or ClusterRowCache(self._board)
             cluster = parse_qs(request.query).get("cluster", [""])[0]
-            return EventStreamResponse(partial(stream_page_events, self._rows, read_both_clocks, cluster), HEADERS)
+            has_login = self._doorman.token is not None
+            events = partial(stream_page_events, self._rows, read_both_clocks, cluster, has_login=has_login)
+            return EventStreamResponse(events, HEADERS)
         if name == "machines.json":
             from orchestrator.web.state_diagram_layout import state_diagrams_json
 

@@ -3,6 +3,7 @@
 import { h } from "./dom.js";
 import { history } from "./history.js";
 import { picture } from "./picture.js";
+import { room } from "./room.js";
 import { sign } from "./signs.js";
 import { clock, day, moment, size, span } from "./words.js";
 
@@ -26,6 +27,7 @@ export function cluster(page, tools) {
     rest.length > 0 && h("section", { class: "alarms", key: "alarms", "aria-label": "Alarms" }, rest.map((one, place) => alarm(one, rest.slice(0, place), tools))),
     head.moved && h("section", { class: "remedy moved", key: "moved", "aria-label": "Moved addresses" }, remedy(head.moved, tools)),
     h("section", { class: "stage", key: "picture", "aria-label": "Nodes and copies" }, picture(nodes, resources, page, tools)),
+    room(page.seen.figures ?? {}, tools.now),
     page.seen.history && h("section", { class: "history", key: "history", "aria-labelledby": "past" },
       history(page.seen.history, page, { ...tools, command: (text) => command(text, tools) })),
     h("section", { class: "moves", key: "moves", "aria-labelledby": "last" }, lastChanges(moves, tools)),
@@ -58,6 +60,7 @@ function answers(head, alarms, now) {
     head.take_over && h("p", { class: `answer take-over ${head.take_over.answer}` }, sign(head.take_over.answer), h("span", {}, prose(head.take_over.words))),
     (head.room ?? []).map((one) => h("p", { key: one.name, class: `answer room ${one.low ? "soon" : "tests"}` }, one.low && sign("warning"), h("span", {}, prose(one.words)))),
     !head.trouble && head.places?.length > 0 && h("p", { class: "answer tests" }, h("span", {}, `Clients use ${head.places.join(", ")}. ${head.device}`)),
+    head.sessions > 0 && h("p", { class: "answer tests" }, h("span", {}, `${head.sessions} SMB ${head.sessions === 1 ? "client is" : "clients are"} connected.`)),
     (head.drill || head.verified_at) && h("p", { class: "answer tests" }, h("span", {}, lastTests(head))),
     Object.keys(head.last_success ?? {}).length > 0 && h("p", { class: "answer tests" }, h("span", {}, lastSuccesses(head.last_success, now))),
     head.doing ? h("p", { class: "answer doing" }, sign("busy"), h("span", {}, started(head.doing)))

@@ -1,0 +1,30 @@
+// The room of the file system and the reach of the versions, over time.
+
+import { h } from "./dom.js";
+import { day, moment, size, span } from "./words.js";
+
+/** `readings`: for each version its time, the used and all bytes, and the time of the oldest version then. */
+export function room({ room: readings = [], versions }, now) {
+  if (!versions) return false;
+  const reach = versions.oldest ? `Versions reach back ${span(now - versions.oldest)}.` : "There is no version yet.";
+  const stop = versions.writable_bytes === null ? "" : ` Writes are stopped after ${size(versions.writable_bytes / 1024)} more.`;
+  const most = (place) => Math.max(...readings.map(place));
+  return h("section", { class: "room-plots", key: "room", "aria-labelledby": "room" },
+    h("h2", { id: "room" }, "Room"),
+    h("p", {}, `${reach} cluster.toml asks for ${span(versions.wanted_seconds)}.${stop}`),
+    readings.length > 1 && h("div", { class: "plots" },
+      plot("Used", readings.map(([at, used]) => [at, used]), most((one) => one[2]), (bytes) => size(bytes / 1024), now),
+      plot("Reach of the versions", readings.map(([at, , , oldest]) => [at, at - oldest]),
+        Math.max(versions.wanted_seconds, most((one) => one[0] - one[3])), span, now)));
+}
+
+function plot(title, points, top, words, now) {
+  const [[first], [last, value]] = [points[0], points.at(-1)];
+  const line = points.map(([at, one]) => `${(100 * (at - first) / (last - first)).toFixed(1)},${(100 - 100 * one / top).toFixed(1)}`).join(" ");
+  const when = (at) => (now - first > 2 * 86400 ? day(at) : moment(at, now));
+  return h("figure", { key: title },
+    h("figcaption", {}, h("b", {}, title), ` ${words(value)} of ${words(top)}`),
+    h("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none", role: "img", "aria-label": `${title}: from ${words(points[0][1])} to ${words(value)}` },
+      h("polygon", { points: `0,100 ${line} 100,100` }), h("polyline", { points: line })),
+    h("p", {}, h("span", {}, when(first)), h("span", {}, when(last))));
+}
