@@ -1,4 +1,4 @@
-"""Previous versions on a pair that `init` has made, in both layouts: ransomware, full pools, and power cuts."""
+"""Previous versions on a pair that `init` has made, in both layouts: stopped writes, full pools, and power cuts."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ from tests.lab.versions_support import (
     describe_files,
     fill,
     listed,
+    mass_rewrite,
     overwrite_and_delete_after_a_version,
     previous_versions,
-    ransomware,
     restore_and_resume,
     run_well,
     serving,
@@ -39,8 +39,8 @@ POOL = "$(dmsetup ls | grep -o '^pair-.*-tpool')"
 SLOW_LVCREATE = """printf '#!/bin/sh\\n%s\\n' '{}' >/usr/local/sbin/lvcreate; chmod +x /usr/local/sbin/lvcreate"""
 
 
-@pytest.fixture(params=range(int(os.environ.get("ORCHESTRATE_RANSOMWARE_ROUNDS", "1"))))
-def ransomware_round():
+@pytest.fixture(params=range(int(os.environ.get("ORCHESTRATE_REWRITE_ROUNDS", "1"))))
+def rewrite_round():
     """Repeats a test on the same pair."""
 
 
@@ -50,7 +50,9 @@ def pair(request, tmp_path_factory):
         patch.setenv("HOME", str(made.folder))
         patch.setenv("XDG_STATE_HOME", str(made.folder))
         type_step(made, steps(request.param)[0], patiently=False)
-        made.at.write_text(made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n"))
+        made.at.write_text(
+            made.at.read_text().replace("[versions]\n", '[versions]\nevery_hours = 0\nwhen_full = "stop-writes"\n')
+        )
         type_step(made, "".join(steps(request.param)[1:4]), patiently=False)
         run_well(made, "up")
         fill(made)
@@ -125,11 +127,11 @@ def test_a_restore_can_be_undone(pair):
         at = max(listed(pair))
 
 
-@pytest.mark.usefixtures("ransomware_round")
-def test_ransomware_is_stopped_and_a_supervisor_raises_the_alarm(pair):
+@pytest.mark.usefixtures("rewrite_round")
+def test_a_mass_rewrite_is_stopped_and_a_supervisor_raises_the_alarm(pair):
     wanted, at = describe_files(pair), only_version(pair)
     log = f"journalctl -u orchestrate-node --since @{at}"
-    with ransomware(pair, "in-place"):
+    with mass_rewrite(pair, "in-place"):
         until_stopped(pair)
         until(lambda: "writes-stopped" in "".join(pair.both(log).values()), "the alarm")
     assert describe_files(pair) != wanted
@@ -137,11 +139,11 @@ def test_ransomware_is_stopped_and_a_supervisor_raises_the_alarm(pair):
     assert_disks_are_attached(pair)
 
 
-@pytest.mark.usefixtures("ransomware_round")
-def test_ransomware_is_stopped_without_a_supervisor_also_after_a_power_cut(pair):
+@pytest.mark.usefixtures("rewrite_round")
+def test_a_mass_rewrite_is_stopped_without_a_supervisor_also_after_a_power_cut(pair):
     wanted, at = describe_files(pair), only_version(pair)
     pair.both("systemctl stop orchestrate-node")
-    with ransomware(pair, "in-place"):
+    with mass_rewrite(pair, "in-place"):
         until_stopped(pair)
         assert_disks_are_attached(pair)
         assert "writes-stopped" in alarms(pair)
@@ -164,12 +166,12 @@ def test_ransomware_is_stopped_without_a_supervisor_also_after_a_power_cut(pair)
     assert_disks_are_attached(pair)
 
 
-@pytest.mark.usefixtures("ransomware_round")
-def test_the_fuller_pool_of_the_other_node_stops_ransomware_that_renames(pair):
+@pytest.mark.usefixtures("rewrite_round")
+def test_the_fuller_pool_of_the_other_node_stops_a_mass_rewrite_that_renames(pair):
     wanted, at = describe_files(pair), only_version(pair)
     other = N1 if "10.99.0.50/" in pair.sh(N2, "ip -o address") else N2
     with with_free_room(pair, {other: 170}):
-        with ransomware(pair, "renames"):
+        with mass_rewrite(pair, "renames"):
             until_stopped(pair)
         assert all(said.startswith(f"# {other}") for said in pair.both(f"cat {STOPPED}").values())
         assert listed(pair) == {at: [N1, N2]}
@@ -177,13 +179,13 @@ def test_the_fuller_pool_of_the_other_node_stops_ransomware_that_renames(pair):
     assert_disks_are_attached(pair)
 
 
-@pytest.mark.usefixtures("ransomware_round")
-def test_ransomware_is_stopped_during_a_resync_that_ends_in_the_nearly_full_pool(pair):
+@pytest.mark.usefixtures("rewrite_round")
+def test_a_mass_rewrite_is_stopped_during_a_resync_that_ends_in_the_nearly_full_pool(pair):
     wanted, at = describe_files(pair), only_version(pair)
     target = N1 if "10.99.0.50/" in pair.sh(N2, "ip -o address") else N2
     pair.lab.run(target, "drbdadm invalidate r0 && drbdadm pause-sync r0", check=True)
     assert "ds:Inconsistent/" in pair.sh(target, "cat /proc/drbd")
-    with ransomware(pair, "in-place"):
+    with mass_rewrite(pair, "in-place"):
         until_stopped(pair)
         pair.sh(target, "drbdadm resume-sync r0")
         until(lambda: "ds:UpToDate/UpToDate" in pair.sh(target, "cat /proc/drbd"), "the end of the resync")
@@ -193,14 +195,14 @@ def test_ransomware_is_stopped_during_a_resync_that_ends_in_the_nearly_full_pool
     restore_and_resume(pair, at, wanted)
 
 
-@pytest.mark.usefixtures("ransomware_round")
-def test_ransomware_is_stopped_by_the_metadata(pair):
+@pytest.mark.usefixtures("rewrite_round")
+def test_a_mass_rewrite_is_stopped_by_the_metadata(pair):
     wanted, at = describe_files(pair), only_version(pair)
     used, blocks, *_ = pool_status(pair, N1)
     numbers = f"$(seq 10000 {10000 + int(blocks * 0.785) - used})"  # each empty volume takes a block
     pair.sh(N1, f'pool={POOL}; for id in {numbers}; do dmsetup message $pool 0 "create_thin $id"; done', 900)
     assert can_write(pair)
-    with ransomware(pair, "in-place"):
+    with mass_rewrite(pair, "in-place"):
         until_stopped(pair)
     used, blocks, used_chunks, chunks = pool_status(pair, N1)
     assert (used > 0.79 * blocks, chunks - used_chunks > 96 * 16) == (True, True)

@@ -1,4 +1,4 @@
-"""A new pair in which both serve gets versions from `init`, and its guard stops an NFS client."""
+"""In a new pair of each layout, an NFS client damages files. No report tells of that, and the last good version is kept."""
 
 from __future__ import annotations
 
@@ -6,38 +6,74 @@ import pytest
 
 from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT, parse_size
-from tests.lab.cluster import DISK, N1, N2, Cluster, booted, write_ssh_config
-from tests.lab.office import until
-from tests.lab.task_pages import type_here
-from tests.lab.versions_support import listed, run_well, take
+from tests.lab.cluster import N1, N2, booted
+from tests.lab.office import keep_logs, until
+from tests.lab.ransomware_support import assert_no_node_has_lost_its_disk, documents, incidents, office_work
+from tests.lab.versions_support import alarms, listed, run_well, serving, take
+from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, describe_pair
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
-INIT = (
-    f"echo lab | orchestrate init 10.99.0.11 10.99.0.12 --both-serve --disk {DISK} --address 10.99.0.50 --address 10.99.0.51"
-    " --bmc 10.99.0.1:6231 --bmc 10.99.0.1:6232 --bmc-user admin --password-stdin"
-)
 WRITE = "date | dd of=/mnt/probe conv=fsync status=none && echo written"
 
 
-def test_an_nfs_client_is_stopped_and_goes_on(tmp_path, monkeypatch):
-    spec = LabSpec(flavour="full", disk=parse_size("1G"), memory=700, client=True)
-    with booted(tmp_path / "lab", spec) as lab:
-        monkeypatch.setenv("HOME", str(tmp_path))
-        monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-        pair = Cluster(lab, tmp_path, at=tmp_path / "cluster.toml")
-        write_ssh_config(lab, tmp_path, "10.99.0.11", "10.99.0.12")
-        said = type_here(pair, INIT)
-        assert said.code == 0, said
-        pair.at.write_text(f'{pair.at.read_text()}\n[export.unix]\nwrite = ["10.99.0.40"]\n')
-        run_well(pair, "up")
-        lab.run(CLIENT, "mount -t nfs 10.99.0.50:/srv/files/unix /mnt", check=True, timeout=300)
-        assert pair.sh(CLIENT, WRITE).endswith("written\n")
-        at = take(pair)
-        pair.both(f"echo {N1} >/run/orchestrate/versions/stop-wanted")
-        until(lambda: "Read-only" in pair.sh(CLIENT, WRITE), "the client is refused", pause_seconds=1)
-        pair.both("exportfs -r")  # as when the NFS server starts after a take-over
-        until(lambda: "(rw," not in "".join(pair.both("cat /var/lib/nfs/etab").values()), "it is closed again", 1)
-        assert "Read-only" in pair.sh(CLIENT, WRITE)
-        run_well(pair, "versions", "resume")
-        assert pair.sh(CLIENT, WRITE).endswith("written\n")
-        assert listed(pair)[at] == [N1, N2]
+TOP = "/srv/files/unix"
+
+
+@pytest.fixture(scope="module", params=[BOTH_SERVE, ONE_SERVES])
+def pair(request, tmp_path_factory):
+    folder, spec = (
+        tmp_path_factory.mktemp("nfs"),
+        LabSpec(flavour="full", disk=parse_size("1G"), memory=700, client=True),
+    )
+    with booted(folder / "lab", spec) as lab, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", str(folder))
+        made = describe_pair(lab, folder, request.param)
+        patch.setenv("HOME", str(folder))
+        written = made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n")
+        made.at.write_text(f'{written}\n[export.unix]\nwrite = ["10.99.0.40"]\n')
+        try:
+            run_well(made, "up")
+            lab.run(CLIENT, f"mount -t nfs 10.99.0.50:{TOP} /mnt", check=True, timeout=300)
+            office_work(made, serving(made), "documents", f"{TOP}/documents", "200")
+            yield made
+        finally:
+            keep_logs(made)
+
+
+def open_to_all(pair, folder):
+    """The client's root is nobody."""
+    pair.lab.run(serving(pair), f"setfacl -R -m u:nobody:rwX {TOP}/{folder}", check=True)
+
+
+def test_the_next_version_shows_the_damage(pair):
+    open_to_all(pair, "documents")
+    wanted, at = documents(pair, f"{TOP}/documents"), take(pair)
+    assert int(office_work(pair, CLIENT, "damage", "/mnt/documents", "replace")) == 200
+    take(pair)
+    until(lambda: "ransomware" in alarms(pair), "the alarm")
+    assert {(one["client"], one["version"]) for one in incidents(pair)} == {(None, at)}
+    assert pair.sh(CLIENT, WRITE).endswith("written\n")
+    print(run_well(pair, "ransomware", "restore", "--yes"))
+    assert documents(pair, f"{TOP}/documents") == wanted
+    assert not incidents(pair)
+
+
+def test_all_clients_are_stopped_before_the_last_good_version_would_go(pair):
+    office_work(pair, serving(pair), "fill", f"{TOP}/scans", "85")
+    open_to_all(pair, "scans")
+    wanted, at = documents(pair, f"{TOP}/scans"), take(pair)
+    pair.both("systemctl stop orchestrate-node")
+    count = int(office_work(pair, CLIENT, "damage", "/mnt/scans", "overwrite"))
+    print(f"{count} of {len(wanted)} files were damaged")
+    assert {"ransomware", "writes-stopped"} <= alarms(pair)
+    assert listed(pair) == {at: [N1, N2]}
+    pair.both("exportfs -r")  # as when the NFS server starts after a take-over
+    until(lambda: "(rw," not in "".join(pair.both("cat /var/lib/nfs/etab").values()), "it is closed again", 1)
+    assert "Read-only" in pair.sh(CLIENT, WRITE)
+    assert pair.run("versions", "resume", "--yes").code == 3
+    pair.sh(CLIENT, "umount -l /mnt")
+    until(lambda: pair.run("ransomware", "restore", "--yes", timeout=900).code == 0, "no file is open any more")
+    assert documents(pair, f"{TOP}/scans") == wanted
+    pair.lab.run(CLIENT, f"mount -t nfs 10.99.0.50:{TOP} /mnt", check=True, timeout=300)
+    assert pair.sh(CLIENT, WRITE).endswith("written\n")
+    assert_no_node_has_lost_its_disk(pair)

@@ -1,4 +1,4 @@
-"""What the tests of previous versions share: a user at smbclient, a share that is 70 % full, and ransomware."""
+"""What the tests of previous versions share: a user at smbclient, a share that is 70 % full, and a client that rewrites all of it."""
 
 from __future__ import annotations
 
@@ -43,10 +43,10 @@ def describe(path):
     return [found.st_uid, found.st_gid, found.st_mode, attributes, content]
 print(json.dumps({str(path): describe(path) for path in pathlib.Path(sys.argv[1], "data").rglob("*")}))
 """
-RANSOMWARE = """
+REWRITE = """
 import itertools, os, pathlib, random, sys, threading, time
-how, garbage = sys.argv[1], random.Random(2).randbytes(1 << 20)
-def encrypt(path):
+how, garbage = sys.argv[1], b"%PDF" + random.Random(2).randbytes((1 << 20) - 4)
+def rewrite(path):
     before, locked = path.stat(), path.with_suffix(f".{time.monotonic_ns()}")
     with open(path if how != "renames" else locked, "r+b" if how != "renames" else "wb", buffering=0) as file:
         for offset in range(0, before.st_size, 1 << 20):
@@ -60,7 +60,7 @@ def work(part):
         try:
             files = (path for path in pathlib.Path("/mnt/data").rglob("*") if path.is_file())
             for path in sorted(path for path in files if sum(os.fsencode(path.stem)) % 3 == part):
-                encrypt(path)
+                rewrite(path)
         except OSError as error:
             print(error, flush=True)
             time.sleep(0.2)  # it keeps trying while writes are refused, and must not take the processor
@@ -141,20 +141,20 @@ def describe_files(pair: Cluster) -> dict[str, object]:
 
 
 @contextmanager
-def ransomware(pair: Cluster, how: str) -> Iterator[None]:
+def mass_rewrite(pair: Cluster, how: str) -> Iterator[None]:
     """`how`: "in-place", which also sets the files' times back, or "renames". It never gives up."""
-    pair.lab.run(CLIENT, "cat >/run/ransomware.py", stdin=RANSOMWARE, check=True)
-    pair.lab.run(CLIENT, f"systemd-run --collect --unit ransomware python3 /run/ransomware.py {how}", check=True)
+    pair.lab.run(CLIENT, "cat >/run/rewrite.py", stdin=REWRITE, check=True)
+    pair.lab.run(CLIENT, f"systemd-run --collect --unit rewrite python3 /run/rewrite.py {how}", check=True)
     try:
         yield
     finally:
-        pair.lab.run(CLIENT, "systemctl stop ransomware", check=True, timeout=300)
+        pair.lab.run(CLIENT, "systemctl stop rewrite", check=True, timeout=300)
 
 
 def until_stopped(pair: Cluster) -> None:
     """On both nodes, and the client has been refused often."""
     until(lambda: all(pair.both(f"cat {STOPPED} 2>/dev/null").values()), "writes are stopped on both nodes")
-    refusals = "journalctl -q -I -u ransomware | grep -ciE 'permission denied|read-only'"
+    refusals = "journalctl -q -I -u rewrite | grep -ciE 'permission denied|read-only'"
     until(lambda: int(pair.sh(CLIENT, refusals)) > 50, "the client is refused")
     until(lambda: "writes-stopped" in alarms(pair), "`status` has the alarm")
 

@@ -1,0 +1,76 @@
+"""An office with documents, in which bob's machine damages files while anna works on."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import time
+from pathlib import Path
+
+from fixtures.clients import office_files
+from fixtures.lab.layout import CLIENT
+from tests.lab.cluster import N1, N2
+from tests.lab.office import until
+from tests.lab.versions_support import alarms, run_well, serving, take
+from tests.lab.working_day_support import type_and_succeed
+
+PROGRAM = Path(office_files.__file__).read_text()
+DOCUMENTS = "/srv/files/files/documents"
+
+
+def office_work(pair, machine, *words):
+    """What a function of `office_files` prints."""
+    return pair.lab.run(machine, shlex.join(("python3", "-", *words)), stdin=PROGRAM, check=True, timeout=1500).stdout
+
+
+def add_bob(pair):
+    type_and_succeed(pair, "echo his-word | orchestrate user add --password-stdin bob")
+
+
+def mount_as_bob(pair, address="10.99.0.50"):
+    """His own connection, as from another machine. Returns whether he was let in."""
+    options = "user=bob,password=his-word,iocharset=utf8,nosharesock"
+    script = f"umount -l /bob 2>/dev/null; mount --mkdir -t cifs -o {options} //{address}/files /bob && echo mounted"
+    return "mounted" in pair.sh(CLIENT, script)
+
+
+def documents(pair, folder=DOCUMENTS):
+    return json.loads(office_work(pair, serving(pair), "describe", folder))
+
+
+def incidents(pair):
+    return pair.run("ransomware", "--json").json()["incidents"]
+
+
+def attack_and_restore(pair, how, *, then=lambda: None):
+    """Returns the number of files that bob could damage. `then` runs while he is locked out."""
+    wanted, version = documents(pair), take(pair)
+    assert mount_as_bob(pair)
+    began = time.time()
+    count = int(office_work(pair, CLIENT, "damage", "/bob/documents", how))
+    print(f"{how}: {count} of {sum(bool(one[-1]) for one in wanted.values())} files, {time.time() - began:.0f} s")
+    pair.lab.run(CLIENT, f"echo {how} >/mnt/newer-work && sync", check=True)
+    (incident,) = incidents(pair)
+    assert (incident["client"]["user"], incident["client"]["address"]) == ("bob", "10.99.0.40")
+    assert incident["version"] == version
+    status = pair.run("status", "--json")
+    (alarm,) = (one for one in status.json()["alarms"] if one["code"] == "ransomware")
+    assert (status.code, "bob at" in alarm["evidence"], "10.99.0.40" in alarm["evidence"]) == (10, True, True), alarm
+    until(
+        lambda: all("bob" in said for said in pair.both("cat /var/lib/orchestrate/ransomware/shares/*").values()),
+        "both",
+    )
+    assert not mount_as_bob(pair)
+    then()
+    print(run_well(pair, "ransomware", "restore", "--yes"))
+    assert documents(pair) == wanted
+    assert pair.sh(CLIENT, "cat /mnt/newer-work") == f"{how}\n"
+    assert not mount_as_bob(pair)
+    run_well(pair, "ransomware", "end")
+    assert mount_as_bob(pair)
+    assert "ransomware" not in alarms(pair)
+    return count
+
+
+def assert_no_node_has_lost_its_disk(pair):
+    assert [pair.sh(node, "grep -c ds:UpToDate/UpToDate /proc/drbd") for node in (N1, N2)] == ["1\n", "1\n"]

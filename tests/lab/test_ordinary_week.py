@@ -1,0 +1,205 @@
+"""The office on blank servers, in both layouts: a working week, ransomware, and the questions of each day."""
+
+from __future__ import annotations
+
+import json
+import re
+import time
+
+import pytest
+
+from fixtures.lab.containers import containers
+from fixtures.lab.layout import CLIENT
+from fixtures.torture.versioned_server import BACKUP, START_REPOSITORY
+from orchestrator.abilities.versions.paths import format_time
+from tests.lab.cluster import N1, N2
+from tests.lab.office import until
+from tests.lab.ransomware_support import (
+    DOCUMENTS,
+    add_bob,
+    assert_no_node_has_lost_its_disk,
+    attack_and_restore,
+    incidents,
+    mount_as_bob,
+    office_work,
+)
+from tests.lab.tutorial_support import BOTH_SERVE, ONE_SERVES, blank_office, steps, type_step
+from tests.lab.versions_support import alarms, can_write, listed, run_well, serving, take
+from tests.lab.working_day_support import type_and_succeed
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(5400)]
+HOWS = ("overwrite", "replace", "beginning")
+ALERTS = '\n[supervise.alerts]\ncommand = ["sh", "-c", "cat >>/root/alerts; echo >>/root/alerts"]\n'
+HOLD = """
+import fcntl, signal, sys
+file = open(sys.argv[1], "r+")
+fcntl.lockf(file, fcntl.LOCK_EX)
+signal.pause()
+"""
+
+
+def equip(pair, vault):
+    """Alerts, a backup, a second user, and 2,000 documents."""
+    vault.run(START_REPOSITORY, check=True)
+    backup = BACKUP.format(repository=f"rest:http://{vault.address}:8000/nas")
+    pair.at.write_text(f"{pair.at.read_text()}{ALERTS}{backup}at = []\ntrial_days = 0\n")
+    run_well(pair, "up", "--apply-config")
+    add_bob(pair)
+    office_work(pair, serving(pair), "documents", DOCUMENTS, "2000")
+
+
+@pytest.fixture(scope="module", params=[BOTH_SERVE, ONE_SERVES])
+def pair(request, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("week")
+    with (
+        blank_office(folder, "1G") as made,
+        containers(folder, ["vault"], network=made.lab.network) as (vault,),
+        pytest.MonkeyPatch.context() as patch,
+    ):
+        patch.setenv("HOME", str(folder))
+        patch.setenv("XDG_STATE_HOME", str(folder))
+        type_step(made, steps(request.param)[0], patiently=False)
+        made.at.write_text(made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n"))
+        type_step(made, "".join(steps(request.param)[1:4]), patiently=False)
+        equip(made, vault)
+        yield made
+
+
+def fill_to(pair, percent):
+    office_work(pair, serving(pair), "fill", "/srv/files/files/scans", str(percent))
+
+
+def used_percent(pair):
+    return int(pair.sh(serving(pair), "df --output=pcent /srv/files").split()[1].rstrip("%"))
+
+
+def alerts(pair):
+    """All that was sent, as text."""
+    return "".join(pair.both("cat /root/alerts 2>/dev/null").values())
+
+
+def until_whole(pair):
+    until(lambda: pair.run("up", timeout=900).code == 0, "`up` succeeds")
+
+
+@pytest.mark.parametrize("how", HOWS)
+def test_ransomware_on_a_roomy_volume(pair, how):
+    fill_to(pair, 30)
+    named = "bob at"
+    assert attack_and_restore(pair, how, then=lambda: until(lambda: named in alerts(pair), "the alert")) <= 200
+
+
+def test_a_false_alarm_lets_the_user_finish(pair):
+    office_work(pair, serving(pair), "documents", "/srv/files/files/secrets", "200")
+    take(pair)
+    assert mount_as_bob(pair)
+    assert int(office_work(pair, CLIENT, "damage", "/bob/secrets", "replace")) < 200
+    assert pair.run("versions", "delete", "--all", "--yes").code == 3
+    run_well(pair, "ransomware", "false-alarm", "--yes")
+    assert mount_as_bob(pair)
+    assert int(office_work(pair, CLIENT, "damage", "/bob/secrets", "overwrite")) >= 200
+    assert not incidents(pair)
+    pair.sh(serving(pair), "rm -r /srv/files/files/secrets")
+    pair.both(
+        "rm -r /var/lib/orchestrate/ransomware/incidents; systemctl restart orchestrate-versions"
+    )  # the hour is over
+
+
+def test_the_audit_tells_who_deleted_a_folder_and_its_command_brings_it_back(pair):
+    pair.lab.run(CLIENT, "mkdir -p '/mnt/Tender [final]' && echo bid >'/mnt/Tender [final]/Größe.txt'", check=True)
+    take(pair)
+    assert mount_as_bob(pair)
+    pair.lab.run(CLIENT, "rm -r '/bob/Tender [final]'", check=True)
+    print(said := run_well(pair, "audit", r"\\linux-nas\files\tender [final]\größe.txt"))
+    assert re.search(r"bob .*10\.99\.0\.40.* deleted +files/Tender \[final\]/Größe.txt", said)
+    type_and_succeed(pair, re.search(r"orchestrate .*", said)[0] + " --yes")
+    assert pair.sh(serving(pair), "cat '/srv/files/files/Tender [final]/Größe.txt'") == "bid\n"
+    pair.sh(serving(pair), "touch -d @910000000000 '/srv/files/files/Tender [final]/Größe.txt'")
+    run_well(pair, "versions", "list", "files/Tender [final]/Größe.txt")
+
+
+def test_an_open_file_is_not_restored_and_a_vanished_client_loses_its_lock(pair):
+    pair.lab.run(CLIENT, "echo first >/mnt/budget.xlsx", check=True)
+    at = take(pair)
+    mount = "mount --mkdir -t cifs -o user=anna,password=her-word,nolease,nosharesock //10.99.0.50/files /held"
+    pair.lab.run(CLIENT, f"{mount} && echo second >/held/budget.xlsx && cat >/run/hold.py", stdin=HOLD, check=True)
+    pair.lab.run(CLIENT, "systemd-run --collect --unit hold python3 /run/hold.py /held/budget.xlsx", check=True)
+    until(lambda: "locked" in run_well(pair, "clients", "files/budget.xlsx"), "the lock is listed")
+    said = pair.run("versions", "restore", "files/budget.xlsx", "--at", format_time(at), "--yes")
+    assert (said.code, "anna at 10.99.0.40 has it open" in said.out) == (4, True), said
+    node, write = serving(pair), "smbclient //10.99.0.50/files -U bob%his-word -c 'put /etc/hostname budget.xlsx'"
+    assert "NT_STATUS" in pair.sh(node, write)
+    pair.lab.cut(CLIENT, "mgmt")
+    began = time.monotonic()
+    try:
+        until(lambda: "NT_STATUS" not in pair.sh(node, write), "the lock has ended")
+        print(f"the lock ended after {(seconds := time.monotonic() - began):.0f} s")
+    finally:
+        pair.lab.heal()
+    pair.sh(CLIENT, "systemctl kill -s KILL hold; umount -l /held")
+    assert seconds < 180
+
+
+def test_a_deleted_file_leaves_nothing_in_the_next_version(pair):
+    mapped = "dmsetup status pair-r0 | cut -d ' ' -f 4"
+    take(pair)
+    before = int(pair.sh(N1, mapped))
+    pair.lab.run(
+        CLIENT, "dd if=/dev/urandom of=/mnt/scratch bs=4M count=25 && rm /mnt/scratch", check=True, timeout=900
+    )
+    take(pair)
+    print(f"of 100 MiB, the version keeps {(kept := (int(pair.sh(N1, mapped)) - before) >> 11)} MiB")
+    assert kept < 25
+
+
+def test_the_working_week(pair):
+    fill_to(pair, 62)
+    pair.both(": >/root/alerts")
+    began = time.monotonic()
+    for day in range(6):
+        office_work(pair, CLIENT, "day", "/mnt/work", str(day))
+        take(pair)
+        run_well(pair, "backups", "now")
+        print(f"day {day}: {used_percent(pair)} % full, {len(listed(pair))} versions, {time.monotonic() - began:.0f} s")
+        assert 70 <= used_percent(pair) <= 90
+        assert alarms(pair) <= {"versions-short"}
+    codes = {one["name"] for line in alerts(pair).splitlines() if line for one in json.loads(line)["alerts"]}
+    assert codes <= {"versions-short"}
+    assert "given way" in run_well(pair, "versions", "list")
+
+
+@pytest.mark.parametrize("how", HOWS)
+def test_ransomware_on_a_full_volume_without_supervisors(pair, how):
+    fill_to(pair, 85)
+    pair.both("systemctl stop orchestrate-node")
+    try:
+        assert attack_and_restore(pair, how) <= 200
+    finally:
+        pair.both("systemctl start orchestrate-node")
+    assert_no_node_has_lost_its_disk(pair)
+
+
+def test_a_full_volume_can_be_emptied_and_filled_again(pair):
+    at = take(pair)
+    pair.sh(serving(pair), "rm -r /srv/files/files/scans")
+    script = "for n in $(seq 45); do dd if=/dev/urandom of=/mnt/new-$n bs=4M count=2 status=none || exit; done"
+    pair.lab.run(CLIENT, script, check=True, timeout=1500)
+    assert at not in listed(pair)
+    assert format_time(at) in run_well(pair, "versions", "list")
+    assert alarms(pair) == {"versions-short"}
+    pair.lab.run(CLIENT, "rm /mnt/new-*", check=True)
+
+
+def test_the_lock_out_outlasts_a_take_over(pair):
+    def cut_the_power():
+        lost = N1 if "10.99.0.50/" in pair.sh(N1, "ip -o address") else N2
+        pair.lab.power_off(lost)
+        until(lambda: can_write(pair), "anna writes again")
+        assert not mount_as_bob(pair)
+        assert f"{lost} could not be asked" in pair.run("audit", "--user", "bob").out
+        assert f"{lost} could not be asked" in pair.run("versions", "restore", "files/only-there").err
+        pair.lab.power_on(lost)
+        until_whole(pair)
+
+    until_whole(pair)
+    attack_and_restore(pair, "replace", then=cut_the_power)
