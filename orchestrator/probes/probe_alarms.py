@@ -123,7 +123,9 @@ def _subject_of(probe: str) -> str:
 
 
 def _lasting_problems(rule: AlarmRule, standing: Iterable[Problem] = ()) -> LastingProblems:
-    return LastingProblems(rule.must_last_seconds, rule.select(standing), rule.quiet_seconds)
+    kinds = {kind.code: kind for kind in rule.kinds if kind.is_private}  # a stored alarm has kept only the code
+    raised = tuple(evolve(one, kind=kinds.get(one.code, one.kind)) for one in rule.select(standing))
+    return LastingProblems(rule.must_last_seconds, raised, rule.quiet_seconds)
 
 
 def create_probe_alarms(

@@ -18,7 +18,6 @@ from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.node.job_record import describe_job
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.node.records import drill_to_json
-from orchestrator.probes.all_probes import PROBES
 from orchestrator.render.addresses import describe_move
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, SnapshotBoard
 from orchestrator.supervisor.observe.condition_tracker import moving_addresses
@@ -57,8 +56,6 @@ UNWATCHED_STATUS = ("unseen", "It is not watched now.", "")
 ONLY_AFTER_LOGIN = (
     "This names people or files, so it is shown only if the page has a password. `orchestrate status` shows it."
 )
-PRIVATE_CODES = frozenset(kind.code for one in PROBES if one.alarm for kind in one.alarm.kinds if kind.is_private)
-"""An alarm of an earlier supervisor has kept only the code of its kind."""
 URGENCY_BY_SEVERITY = {Severity.CRITICAL: "now", Severity.WARNING: "soon", Severity.NOTICE: "busy"}
 """How soon somebody has to come, as docs/alarms.md says it."""
 
@@ -209,7 +206,7 @@ def cluster_page_sections(
 
 
 def _without_names(alarm: Problem) -> Problem:
-    return evolve(alarm, evidence=ONLY_AFTER_LOGIN) if alarm.code in PRIVATE_CODES else alarm
+    return evolve(alarm, evidence=ONLY_AFTER_LOGIN) if alarm.kind.is_private else alarm
 
 
 def describe_jobs(facts: ClusterFacts) -> str:

@@ -18,6 +18,7 @@ from orchestrator.abilities.versions.background import Job
 from orchestrator.abilities.versions.places import version_folder
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
 from orchestrator.config.versions import VersionsSection
+from orchestrator.text.utc_time import format_utc
 from states.abilities.ransomware.incident import Client, Incident, Touch, kept_versions, merge_incidents
 from states.abilities.ransomware.problems import ransomware_problem
 from states.model.problem import Severity
@@ -90,13 +91,13 @@ def test_the_last_version_before_the_damage_is_kept_until_a_decision():
 
 
 def test_the_alarm_names_people_and_files_only_in_its_evidence():
-    problem = ransomware_problem("r0", [INCIDENT])
+    problem = ransomware_problem("r0", [INCIDENT], format_utc)
     assert problem.evidence == (
         'bob at PC-BOB (10.0.0.7) has damaged at least 20 files, such as "a\'b\\n.txt", and was stopped at 1970-01-01 00:33 UTC'
     )
     assert "bob" not in problem.what + problem.remedy
-    assert ransomware_problem("r0", [evolve(INCIDENT, restored_at=1.0)]).severity is Severity.WARNING
-    assert ransomware_problem("r0", [evolve(INCIDENT, ended_at=1.0)]) is None
+    assert ransomware_problem("r0", [evolve(INCIDENT, restored_at=1.0)], str).severity is Severity.WARNING
+    assert ransomware_problem("r0", [evolve(INCIDENT, ended_at=1.0)], str) is None
 
 
 @pytest.fixture

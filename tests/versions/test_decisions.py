@@ -131,7 +131,7 @@ def test_a_guard_that_may_never_stop_writes_deletes_the_kept_version_last():
     ],
 )
 def test_the_owner_is_told_if_versions_reach_less_far_than_asked(found, words):
-    problem = reach_problem("r0", [found], NOW, 56 * DAY)
+    problem = reach_problem("r0", [found], NOW, 56 * DAY, str)
     assert problem is None if words is None else words in problem.what
 
 

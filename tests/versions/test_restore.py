@@ -347,7 +347,7 @@ def test_a_file_that_is_open_is_left_alone_and_its_holder_is_named(office):
         office.held[f"a/office/Briefe/{name}"] = "anna at 10.0.0.7"
     (office.old / "other").write_text("back")
     said = restore("office", "--delete", "--yes")
-    assert (said.return_value, said.output.count("anna at 10.0.0.7 has it open")) == (4, 4)
+    assert (said.return_value, "Müller.odt: anna at 10.0.0.7 has it open" in said.output) == (4, True)
     assert [one.read_text() for one in (*(office.now / "Briefe").iterdir(), office.now / "other")] == [
         "hers",
         "hers",

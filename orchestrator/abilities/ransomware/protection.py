@@ -29,6 +29,7 @@ from orchestrator.abilities.versions.background import Job, log
 from orchestrator.abilities.versions.peer import run_on_peer
 from orchestrator.abilities.versions.places import version_folder
 from orchestrator.abilities.versions.settings import GuardSettings
+from orchestrator.text.utc_time import format_utc
 from states.abilities.ransomware.damage import FileSample
 from states.abilities.ransomware.incident import Client, Incident, merge_incidents
 from states.abilities.ransomware.problems import describe_incident
@@ -99,7 +100,7 @@ class Protection:
         """Keep the last version before that time, and lock the client out. `paths`: the damaged files."""
         now, examples = time.time(), tuple(paths[:MOST_EXAMPLES])
         incident = Incident(f"{now:.0f}-{secrets.token_hex(3)}", now, began_at, self.node, client, len(paths), examples)
-        log(f"ransomware: {describe_incident(incident)}")
+        log(f"ransomware: {describe_incident(incident, format_utc)}")
         self._adopt([incident])
         self._applying.start(self._apply)
         self._telling.start(self._tell_other_node)

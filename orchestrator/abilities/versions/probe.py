@@ -15,6 +15,7 @@ from orchestrator.config import Config
 from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.node_call import ask_each
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
+from orchestrator.text.utc_time import format_utc
 from states.abilities.installation.facts import Installed
 from states.abilities.ransomware.incident import merge_incidents
 from states.abilities.ransomware.problems import RANSOMWARE, ransomware_problem
@@ -81,7 +82,7 @@ async def _ask_versions(question: Question) -> Answer:
     found = [
         *version_problems(resource, reports, question.now, config.versions.every_hours),
         *_missed_versions(question, resource, reports),
-        *filter(None, [reach_problem(resource, reports, question.now, config.versions.wanted_seconds)]),
+        *filter(None, [reach_problem(resource, reports, question.now, config.versions.wanted_seconds, format_utc)]),
         *(unguarded_problem(one.name, is_installed=_has_settings(one)) for one in nodes if one.side(resource).attached),
         *filter(None, (pool_problem(pool) for answer in answers.values() for pool in answer.pools)),
     ]
@@ -109,7 +110,7 @@ async def _ask_stops(question: Question) -> Answer:
     answers = await read_urgent_reports(question.remote.transport, asked)
     reports = [one for one in answers.values() if one is not None]
     incidents = merge_incidents(incident for one in reports for incident in one.incidents)
-    found = filter(None, (ransomware_problem(resource, incidents), stopped_problem(resource, reports)))
+    found = filter(None, (ransomware_problem(resource, incidents, format_utc), stopped_problem(resource, reports)))
     return Answer(found, frozenset([resource] if set(question.running) - answers.keys() or not answers else ()))
 
 

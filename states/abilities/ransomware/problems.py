@@ -2,32 +2,33 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from states.abilities.ransomware.incident import Incident
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
-from states.model.utc_time import format_utc
 
 RANSOMWARE = ProblemKind("ransomware", Severity.CRITICAL, comes_first=True, is_private=True, fails_status=True)
 SHOW, END = orchestrate_command("ransomware"), orchestrate_command("ransomware", "end")
 
 
-def describe_incident(incident: Incident) -> str:
+def describe_incident(incident: Incident, format_time: Callable[[float], str]) -> str:
     """Return who has damaged how many files, and when."""
     example = f", such as {incident.examples[0].partition('/')[2]!r}" if incident.examples else ""
     files = f"at least {incident.count} files{example}"
     if incident.client is None:
-        return f"a comparison on {incident.node} has found {files}, damaged since {format_utc(incident.began_at)}"
-    return f"{incident.client} has damaged {files}, and was stopped at {format_utc(incident.noticed_at)}"
+        return f"a comparison on {incident.node} has found {files}, damaged since {format_time(incident.began_at)}"
+    return f"{incident.client} has damaged {files}, and was stopped at {format_time(incident.noticed_at)}"
 
 
-def ransomware_problem(resource: str, incidents: Sequence[Incident]) -> Problem | None:
+def ransomware_problem(
+    resource: str, incidents: Sequence[Incident], format_time: Callable[[float], str]
+) -> Problem | None:
     """Return the one alarm for all incidents that have not ended."""
     standing = [one for one in incidents if not one.ended_at]
     if not standing:
         return None
-    seen = "; ".join(dict.fromkeys(map(describe_incident, standing)))
+    seen = "; ".join(dict.fromkeys(describe_incident(one, format_time) for one in standing))
     undecided = [one for one in standing if one.is_undecided]
     if not undecided:
         task = ManualTask(ManualTaskKind.DECIDE, "clean the infected machine, and give its user a new password")

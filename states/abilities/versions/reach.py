@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from states.abilities.versions.problems import GuardReport
 from states.abilities.versions.room import DAY_SECONDS, Room
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_decision
 from states.model.size_format import format_size
-from states.model.utc_time import format_utc
 
 VERSIONS_SHORT = ProblemKind("versions-short", Severity.WARNING)
 WEEK_SECONDS = 7 * DAY_SECONDS
@@ -43,7 +42,9 @@ def describe_writable(reports: Sequence[GuardReport]) -> str:
     return f"Writes are stopped after {format_size(min(left) / 1024)} more of new or changed data"
 
 
-def reach_problem(resource: str, reports: Sequence[GuardReport], now: float, wanted_seconds: int) -> Problem | None:
+def reach_problem(
+    resource: str, reports: Sequence[GuardReport], now: float, wanted_seconds: int, format_time: Callable[[float], str]
+) -> Problem | None:
     """Warn for a week after a version that cluster.toml asks for has given way, and from a week before the first one
     will."""
     advice = advise_decision("add room to the pools, or lower `keep_days` and `keep_weeks`", "versions-short")
@@ -52,7 +53,7 @@ def reach_problem(resource: str, reports: Sequence[GuardReport], now: float, wan
         {at for one in reports for at, when in one.gave_way if now - when < WEEK_SECONDS and now - at < wanted_seconds}
     )
     if lost:
-        named = ", ".join(map(format_utc, lost[-MOST_NAMED:]))
+        named = ", ".join(map(format_time, lost[-MOST_NAMED:]))
         more = f" and {len(lost) - MOST_NAMED} older ones" if len(lost) > MOST_NAMED else ""
         what = f"versions have given way to new data, although {asked}"
         return Problem(VERSIONS_SHORT, resource, what, f"deleted: those of {named}{more}", advice)
