@@ -21,6 +21,7 @@ from orchestrator.file_server.users.node_calls import AccountNodes
 from orchestrator.file_server.users.spread import can_read_mounts, compare_accounts, reachable_storage_nodes
 from orchestrator.node.next_kernel import fetch_next_kernels
 from orchestrator.node.resync_readings import measure_resync_limits, running_resyncs
+from orchestrator.probes.clocks import CLOCKS, wary_of_clocks
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from states.abilities.preparation.plan import preparation_problems
 from states.abilities.symptoms.problems import ALARM_KINDS as SYMPTOM_KINDS
@@ -154,7 +155,7 @@ FOLDERS_WITH_PROBES: tuple[str, ...] = (
 )
 """Packages below `orchestrator` whose `probe.py` has `PROBES`."""
 
-PROBES: tuple[Probe, ...] = (
+_PLAIN_PROBES: tuple[Probe, ...] = (
     Probe(
         "symptoms",
         _ask_symptoms,
@@ -208,9 +209,11 @@ PROBES: tuple[Probe, ...] = (
         ),
         slow=True,
     ),
+    CLOCKS,
     Probe("set-up", _ask_set_up, slow=True),
     *(one for name in FOLDERS_WITH_PROBES for one in import_module(f"orchestrator.{name}.probe").PROBES),
 )
+PROBES = tuple(map(wary_of_clocks, _PLAIN_PROBES))
 
 
 NOT_CHECKED = ProblemKind("not-checked", Severity.NOTICE)

@@ -58,6 +58,7 @@ RECORD_PATHS = {
     "VERIFIED_DIR": f"{STATE}/verified",  # /RESOURCE: start and result of the last verify
     # the server room
     "SMART_DIR": f"{RUN}/smart",  # /DISK: JSON with what smartctl has last said of it, and when
+    "CLOCK_FILE": f"{RUN}/clock",  # BOOT_TIME while the clock was right, and UPTIME SECONDS of its last error, or 0 0
     "CLOCK_DOUBTED_FILE": f"{RUN}/clock-doubted",  # empty; while the clocks are wrong or disagree
     # backups
     "LAST_DIR": f"{STATE}/last",  # /WORK: the seconds since the epoch at which that routine work last succeeded

@@ -17,6 +17,7 @@ from orchestrator.abilities.verify.records import change_verify_record, read_ver
 from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.abilities.verify.run import is_verify_running, read_and_record_result, start_online_verify
 from orchestrator.errors import OrchestrateError
+from orchestrator.node.clocks import ClockReader
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
@@ -99,7 +100,9 @@ class VerifyScheduler:
                 except OrchestrateError as error:
                     self.log.warning("verify_not_recorded", resource=wanted.name, seen=str(error))
             if (due := self._next_to_start(self._snapshot or snapshot)) is not None:
-                await self._start(snapshot, due)
+                clocks = ClockReader.at(self.clock(), self.remote.transport, snapshot.facts)
+                if not await clocks.are_dates_spoilt():
+                    await self._start(snapshot, due)
 
     async def _update_record(self, wanted: WantedResource, record: VerifyRecord, nodes: tuple[str, ...]) -> None:
         """Note when the schedule began, and what a verify has found that has ended."""
