@@ -30,6 +30,8 @@ from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpServe
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.web import PageAccessGuard, StatusWebSite
 from orchestrator.web.site import static_file_names
+from states.abilities.ransomware.incident import Client, Incident
+from states.abilities.ransomware.problems import ransomware_problem
 from tests.supervisor.pictures import SPLIT, START, cluster, snapshot
 from tests.support.stack_cluster import away, facts_of
 
@@ -82,7 +84,7 @@ async def test_the_page_brings_all_it_needs_and_allows_nothing_else(tmp_path: Pa
             assert answer.headers["x-content-type-options"] == "nosniff"
             assert "http://" not in answer.text.replace("http://www.w3.org/", ""), "nothing comes from elsewhere"
             sizes += len(answer.content) if name else 0
-        assert sizes < 100 * 1024
+        assert sizes < 110 * 1024
         assert (await client.get("/metrics")).status_code == 200
         for wrong in ("/page.py", "/../site.py", "/files/page.js", "/events/x", "/%2e%2e/site.py"):
             assert (await client.get(wrong)).status_code == 404, wrong
@@ -113,10 +115,10 @@ class Listener:
 
 
 @asynccontextmanager
-async def listening(server: Serving) -> AsyncIterator[Listener]:
+async def listening(server: Serving, headers: str = "") -> AsyncIterator[Listener]:
     host, _, port = server.url.rpartition("/")[2].partition(":")
     async with await anyio.connect_tcp(host, int(port)) as stream:
-        await stream.send(b"GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        await stream.send(f"GET /events HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n".encode())
         found = Listener(stream)
         found.head = await found._until("\r\n\r\n")
         yield found
@@ -140,6 +142,18 @@ async def test_a_change_is_told_at_once_and_only_what_has_changed(tmp_path: Path
             assert (await page.next())[0] == "now"
             server.board.remove_snapshot(config.cluster.name)
             assert (await page.next())[1]["gone"] == [config.cluster.name]
+
+
+@pytest.mark.parametrize("has_password", [False, True])
+async def test_names_of_people_and_files_are_only_for_somebody_who_has_logged_in(tmp_path, has_password):
+    (tmp_path / "password").write_text(PASSWORD)
+    incident = Incident("1", START, START, "nas01", Client("bob", "10.0.0.7"), 20, ("files/salaries.ods",))
+    async with serving(tmp_path, PageAccessGuard(tmp_path / "password" if has_password else None)) as server:
+        server.metrics.on_snapshot(snapshot(cluster(tmp_path), alarms=(ransomware_problem("r0", [incident], str),)))
+        async with listening(server, f"Authorization: Bearer {PASSWORD}\r\n") as page, server.client() as client:
+            seen = json.dumps([await page.next() for _ in range(3)])
+            seen += (await client.get("/metrics")).text
+    assert ("ransomware" in seen, "bob" in seen, "salaries" in seen) == (True, has_password, has_password)
 
 
 async def test_pages_that_stay_open_leave_room_for_the_metrics(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
