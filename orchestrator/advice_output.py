@@ -40,6 +40,9 @@ COMMANDS_WITH_CONFIG = (
     "user",
     "group",
     "domain",
+    "clients",
+    "room",
+    "check-files",
     "audit",
     "ransomware",
 )

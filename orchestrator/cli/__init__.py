@@ -36,7 +36,9 @@ COMMANDS_BY_JOB = {
         "user": ("orchestrator.cli.users", "Add, list and remove the users of the shares, and set their passwords."),
         "group": ("orchestrator.cli.users", "Add, list and remove groups of users."),
         "versions": ("orchestrator.cli.versions", "Take, list and restore previous versions of the shares."),
+        "clients": ("orchestrator.cli.clients", "Show who is connected and who has a file open, or free a file."),
         "audit": ("orchestrator.cli.audit", "Tell who has changed, moved or deleted a file. Changes nothing."),
+        "room": ("orchestrator.cli.room", "Show what fills the disk, by share, folder and owner, and what has grown."),
         "history": (
             "orchestrator.cli.history",
             "Tell the incidents of the last days, or write a report. Changes nothing.",
@@ -47,6 +49,10 @@ COMMANDS_BY_JOB = {
         "init": ("orchestrator.cli.init", "Write a cluster.toml for two blank servers, or for a pair that exists."),
         "plan": ("orchestrator.cli.plan", "Show what `up` would do now, step by step, and why. Changes nothing."),
         "check": ("orchestrator.cli.check", "Find dangers, and differences from cluster.toml. Changes nothing."),
+        "check-files": (
+            "orchestrator.cli.check_files",
+            "Find the files that clients cannot use, and repair their names.",
+        ),
         "wipe": ("orchestrator.cli.wipe", "Give up what is on a used disk, so that `up` takes it as blank."),
         "domain": ("orchestrator.cli.domain", "Let the users of an Active Directory use the shares."),
         "completion": (
@@ -130,6 +136,21 @@ COMMAND_SYNONYMS = {
     "show": "status",
     "daemon": "supervise",
     "notify": "test-alert",
+    "who": "clients",
+    "smbstatus": "clients",
+    "sessions": "clients",
+    "open-files": "clients",
+    "lsof": "clients",
+    "locks": "clients",
+    "unlock": "clients",
+    "du": "room",
+    "df": "room",
+    "usage": "room",
+    "space": "room",
+    "quota": "room",
+    "convmv": "check-files",
+    "audit-log": "audit",
+    "deleted": "audit",
     "sosreport": "support-bundle",
 }
 """What people type who know a command by the name that another program gives it."""

@@ -11,6 +11,13 @@ import anyio
 import click
 from attrs import asdict
 
+from orchestrator.abilities.clients.before_move import (
+    OpenFiles,
+    open_files_lines,
+    open_files_script,
+    parse_open_files,
+    protocols_of,
+)
 from orchestrator.abilities.up_down.move import move_service
 from orchestrator.abilities.up_down.shares_before_move import require_shares_to_open_without
 from orchestrator.cli import completers
@@ -27,10 +34,8 @@ from orchestrator.cli.move_addresses import move_addresses
 from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, RefusedError
-from orchestrator.layers.connections.open_files import OpenFiles, open_files_script, parse_open_files, protocols_of
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node_call import script_output
-from orchestrator.render.open_files import open_files_lines
 from orchestrator.render.progress_screen import ProgressScreen
 from states.machines.layer_state import node_to_run_service
 from states.model.facts import ClusterFacts, NodeFacts

@@ -67,6 +67,10 @@ def full_file_system_alarms(goal: Goal, facts: ClusterFacts, off: frozenset[str]
             one.name,
             f"the file system of {one.name} is {'full, so clients cannot write' if full else 'nearly full'}",
             f"{one.room.used_percent} % of its blocks or inodes are used on {one.node}",
-            advise_repair(one.node, f"on {one.node}, delete files that are not needed, or enlarge the file system"),
+            advise_repair(
+                one.node,
+                f"on {one.node}, delete files that are not needed, or enlarge the file system. "
+                "`orchestrate room` shows what fills it",
+            ),
             Severity.CRITICAL if full else Severity.WARNING,
         )

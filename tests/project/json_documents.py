@@ -17,6 +17,7 @@ from click.testing import CliRunner
 
 from fixtures.situations import HERE, load
 from fixtures.web.month import NOW, month_of_records
+from orchestrator.abilities.clients.before_move import OpenFiles
 from orchestrator.abilities.recovery.assessment_json import assessment_as_json as assessment_document
 from orchestrator.abilities.recovery.file_changes import FileChange, FileChangeKind, FileReport
 from orchestrator.abilities.recovery.file_tree import FileEntry
@@ -36,7 +37,6 @@ from orchestrator.cli.supervise import dry_run_result_to_json as verdict_documen
 from orchestrator.cli.up_down import print_run_outcome
 from orchestrator.cli.verify import verify_result_to_json as verify_document
 from orchestrator.config import Config
-from orchestrator.layers.connections.open_files import OpenFiles
 from orchestrator.supervisor.listeners.alerts import AlertMessage
 from orchestrator.web.history_json import history_to_json
 from states.abilities.history.incidents import history_from_records

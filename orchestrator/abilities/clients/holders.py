@@ -103,7 +103,7 @@ def parse_smbstatus(text: str) -> tuple[list[SmbSession], list[SmbHandle]]:
 
 
 def _rows(text: str, heading: str, row: re.Pattern[str]) -> list[re.Match[str]]:
-    table = re.search(rf"^{heading}.*\n-+\n((?:.+\n?)*)", text, re.MULTILINE)
+    table = re.search(rf"^{heading}.*\n-+$((?s:.*?))(?:^-{{70,}}$|\Z)", text, re.MULTILINE)
     return [found for line in table[1].split("\n") if (found := row.fullmatch(line))] if table else []
 
 

@@ -1,1 +1,1 @@
-"""What clients have open at a service: connections, which are reset after a move, and files."""
+"""What clients have open at a service: connections, which are reset after a move."""

@@ -5,16 +5,16 @@ from __future__ import annotations
 import pytest
 
 from fixtures.lab.containers import NAMES, SHARED
-from orchestrator.config.service import ServiceSection
-from orchestrator.layers.connections.open_files import (
-    NFS,
-    SMB,
+from orchestrator.abilities.clients.before_move import (
+    MOST_LINES,
     OpenFile,
     OpenFiles,
+    open_files_lines,
     open_files_script,
     parse_open_files,
 )
-from orchestrator.render.open_files import MOST_LINES, open_files_lines
+from orchestrator.abilities.clients.look import NFS, SMB
+from orchestrator.config.service import ServiceSection
 from orchestrator.text.sanitize import sanitize_text
 from tests.support.containers import started
 
@@ -53,10 +53,14 @@ def test_nfs_names_each_file_once_and_an_inode_that_was_not_found():
 {client}/info:address: "10.99.0.40:871"
 {client}/states:- 0x04: {{ type: lock, {file}, owner: "lock id:" }}
 {client}/states:- 0x03: {{ type: open, access: -w, deny: --, {file}, owner: "open id:" }}
-==nfs3
+{client}/states:- 0x05: {{ type: open, access: r-, deny: --, superblock: "08:01:7", filename: "other/disk", owner: "" }}
+==mount {SHARED}
+{SHARED}
+93:01
 39
 41
-39 backup/held 3"""
+39 backup/held 3
+==done"""
     assert [(one.path, one.client, one.locked) for one in parse_open_files(said, BOTH).files] == [
         ("Büro R&D 19%/held-4.2", "10.99.0.40", True),
         ("backup/held 3", "", True),
@@ -64,7 +68,7 @@ def test_nfs_names_each_file_once_and_an_inode_that_was_not_found():
     ]
 
 
-@pytest.mark.parametrize("said", ["", "==smb\nUsage: smbstatus", '==smb\n{"sessions": {', "==smb\n[]"])
+@pytest.mark.parametrize("said", ["", "==smb\nUsage: smbstatus", "==mount /srv/files\n==smb\nexit 124: "])
 def test_no_answer_is_not_taken_for_no_open_file(said):
     assert parse_open_files(said, BOTH) == OpenFiles(unread=(SMB, NFS))
 

@@ -1,0 +1,1 @@
+"""What the shares hold: what takes the room, and which files clients cannot use."""
