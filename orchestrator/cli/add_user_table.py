@@ -37,9 +37,8 @@ def add_table(config: Config, table: UserTable, groups: tuple[str, ...], yes: bo
     users = _in_spelling_of_list(seen.pair, [evolve(one, groups=(*one.groups, *groups)) for one in table.users])
     planned = refusing(operations.with_users, seen, users)
     new = [one.name for one in users if not seen.has_password(one.name)]
-    made = {one.name: _make_password() for one in users if one.name in new and not one.password}
-    warnings = [f'the column "{heading}" is not used' for heading in table.ignored]
-    warnings += [f"line {line} is skipped, because it begins with #" for line in table.skipped]
+    made = {one.name: _make_password() for one in users if one.name in new and not (one.password or one.password_hash)}
+    warnings = list(table.warnings)
     warnings += inherited_shares(config, operations.former_names_in_shares(config, seen.pair, planned))
     if not yes:
         for line in (_planned_users(config, planned, users, new), *(f"warning: {one}" for one in warnings)):

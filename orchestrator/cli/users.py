@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import BinaryIO
@@ -19,7 +20,7 @@ from orchestrator.cli.account_commands import (
     run_on_accounts,
 )
 from orchestrator.cli.add_user_table import add_table
-from orchestrator.cli.common import confirm_or_abort, read_config
+from orchestrator.cli.common import confirm_or_abort, read_config, wall_clock
 from orchestrator.cli.passwords import password_option, read_password
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
@@ -81,7 +82,8 @@ def add_user(
     config = _read_file_server_config(obj)
     _require_plain_names(*([] if name is None else [name]), *groups)
     if table is not None:
-        return add_table(config, parse_user_table(table.read(MOST_BYTES + 1), table.name), groups, yes, as_json)
+        today = datetime.fromtimestamp(wall_clock()).astimezone().date()
+        return add_table(config, parse_user_table(table.read(MOST_BYTES + 1), table.name, today), groups, yes, as_json)
     new = NewUser(name or "", read_password(f"New password for {name}", from_stdin=password_stdin), groups, uid)
     stored = _run_with_consent(config, f"Adding {name}", partial(operations.add_user, user=new), yes)
     number, opened = stored.after.users[new.name].number, open_shares(config, stored.after, new.name)

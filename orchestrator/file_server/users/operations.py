@@ -26,7 +26,7 @@ from orchestrator.file_server.users.node_calls import (
     as_whole_file,
     require_success,
 )
-from orchestrator.file_server.users.password_hash import smbpasswd_line
+from orchestrator.file_server.users.password_hash import nt_hash_of, smbpasswd_line
 from orchestrator.file_server.users.user_table import NewUser
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.did_you_mean import did_you_mean_hint
@@ -70,8 +70,9 @@ async def add_users(nodes: AccountNodes, seen: Directory, users: Sequence[NewUse
     groups = list(dict.fromkeys(group for user in users for group in user.groups))
     require_on_server(stored, (*(user.name for user in users), *groups))
     await _map_groups(nodes, stored, groups)
-    new = (user for user in users if user.password and not stored.before.has_password(user.name))
-    lines = [smbpasswd_line(one.name, stored.after.users[one.name].number, one.password, now) for one in new]
+    hashes = {one.name: nt_hash_of(one.password) if one.password else one.password_hash for one in users}
+    new = (name for name, one in hashes.items() if one and not stored.before.has_password(name))
+    lines = [smbpasswd_line(name, stored.after.users[name].number, hashes[name], now) for name in new]
     return evolve(stored, without_password=await _import_passwords(nodes, stored.before, lines))
 
 

@@ -13,10 +13,13 @@ _ROUNDS = (
 """Of each round of MD4: its constant, its rotations, and the order of the block's words."""
 
 
-def smbpasswd_line(user: str, uid: int, password: str, now: float) -> str:
-    """Return a user's line for smbpasswd(5), with the NT hash of the password. `now`: seconds since the epoch. The line
-    is as secret as the password."""
-    nt_hash = md4(password.encode("utf-16-le")).hex().upper()
+def nt_hash_of(password: str) -> str:
+    """Return what Samba stores of a password. It is as secret as the password."""
+    return md4(password.encode("utf-16-le")).hex().upper()
+
+
+def smbpasswd_line(user: str, uid: int, nt_hash: str, now: float) -> str:
+    """Return a user's line for smbpasswd(5). `now`: seconds since the epoch."""
     return f"{user}:{uid}:{'X' * 32}:{nt_hash}:[U          ]:LCT-{int(now):08X}:"
 
 
