@@ -70,7 +70,7 @@ class _Question:
                 if f"{path}/".startswith(f"{mount}/"):
                     path = real + path.removeprefix(mount)
                     break
-            choice = choose_files(found, self.typed, absolute_path(self.typed, found.folders) or path)
+            choice = choose_files(found, self.typed, path or absolute_path(self.typed, found.folders))
         files = (one for one in choice.files if self.user is None or is_user(one.session, self.user))
         return found, evolve(choice, files=tuple(files))
 

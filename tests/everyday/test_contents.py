@@ -139,6 +139,7 @@ def findings(document):
     return renamed, {(one["path"], one["kind"]) for one in files if not one["new_name"]}
 
 
+@pytest.mark.long
 def test_what_an_old_nas_has_brought_is_named_and_repaired(pair):
     node = pair.first
     node.run(OLD_NAS, check=True)

@@ -78,12 +78,6 @@ class Clients:
     asked_inodes: frozenset[tuple[str, str]] = frozenset()
 
 
-def mounts_of(config: Config) -> dict[str, str]:
-    """The mount point of each service and file system."""
-    mounts = {name: one.mount for name, one in config.service.items() if one.mount}
-    return mounts | {name: one.mount for name, one in config.filesystem.items()}
-
-
 def clients_script(mounts: Iterable[str], asked: str = "", seconds: int = SMBSTATUS_SECONDS) -> str:
     """What a node runs. `asked`: an absolute path, or "". `seconds`: the limit of smbstatus."""
     calls = [("look_smb_clients", str(seconds), *SMBSTATUS), ("look_mounts", *mounts), ("look_nfs4_clients",)]
@@ -93,7 +87,7 @@ def clients_script(mounts: Iterable[str], asked: str = "", seconds: int = SMBSTA
 
 async def look_at_clients(config: Config, transport: Transport, asked: str = "") -> Clients:
     """Ask all nodes with storage."""
-    mounts = mounts_of(config)
+    mounts = config.mounts
     script = clients_script(mounts.values(), asked)
     outcomes = await ask_each(
         config.storage_nodes, lambda node: call_node(transport, node, script, limit=SMBSTATUS_SECONDS + 45.0)

@@ -75,7 +75,7 @@ def choose_trees(config: Config, trees: Trees, mount: str, since: float | None) 
     *earlier, newest = versions
     if since is None:
         return newest, min(earlier, key=lambda one: abs((newest.at or 0) - WEEK_SECONDS - (one.at or 0)), default=None)
-    return newest, ([*earlier[:1], *(one for one in earlier if (one.at or 0) <= since)] or [None])[-1]
+    return newest, next((one for one in reversed(earlier) if (one.at or 0) <= since), next(iter(earlier), None))
 
 
 async def measure_room(

@@ -8,7 +8,6 @@ from collections.abc import Mapping
 
 from attrs import frozen
 
-from orchestrator.abilities.clients.look import mounts_of
 from orchestrator.abilities.versions import places
 from orchestrator.abilities.versions.paths import PathInMount, parse_path
 from orchestrator.config import Config
@@ -53,7 +52,7 @@ class Trees:
 
 async def look_at_trees(config: Config, transport: Transport) -> Trees:
     """Ask the nodes with storage what they have mounted."""
-    mounts = mounts_of(config)
+    mounts = config.mounts
     call = ("look_trees", *mounts.values())
     outcomes = await ask_each(config.storage_nodes, lambda node: call_node(transport, node, SCRIPT, call))
     said = {node: text for node, one in outcomes.items() if (text := output_of(one)) is not None}
@@ -72,7 +71,7 @@ async def look_at_trees(config: Config, transport: Transport) -> Trees:
 def places_of(config: Config, typed: str | None) -> list[PathInMount]:
     """Return the folder that was typed, or else the top of each mount. On a pair without described shares, a path is
     absolute. Raises ConfigError."""
-    mounts = mounts_of(config)
+    mounts = config.mounts
     if not mounts:
         raise ConfigError(
             f"{config.path} does not say where the files are mounted.\n  It needs a [service.NAME] or a [filesystem.NAME]"

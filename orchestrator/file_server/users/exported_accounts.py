@@ -99,7 +99,7 @@ def _readings_of_date(cell: str) -> Iterator[date]:
 
 def split_groups(cell: str) -> list[str]:
     """Split a cell of groups. Of a directory's distinguished name, the first part is the group."""
-    groups = []
+    groups: list[str] = []
     for part in re.split(r"[;|\r\n]", re.sub(r"(?i)(dc=[\w-]+)[, ]+(?=cn=)", r"\1;", cell)):
         found = re.match(r"(?i)\s*cn=((?:\\.|[^,\\])*)", part)
         groups += [found[1]] if found else part.split(",")

@@ -325,7 +325,7 @@ def _mistakes_of_user(user: NewUser, cells: dict[str, str], *, is_unicode: bool)
         if name != user.name and exported.UNEXPANDED_LIST.fullmatch(name):
             yield "PowerShell has not written the groups. Select them as @{n='groups';e={$_.MemberOf -join ';'}}"
         elif why := why_no_account_name(name):
-            yield f"{why}. {SPACE_IN_GROUP if name != user.name and ' ' in name else HOW_TO_NAME}"
+            yield f"{why}. {SPACE_IN_GROUP if name != user.name and not why_no_account_name(name.replace(' ', '-')) else HOW_TO_NAME}"
     if _trim(cells.get("uid", "")) and not 0 < (user.uid or 0) <= HIGHEST_NUMBER:
         yield f"a whole number without separators was expected as uid, found {cells['uid']!r}"
     if user.password:
