@@ -6,6 +6,7 @@ from orchestrator.config import Config
 from orchestrator.file_server.discovery.announcer import announcer_findings, install_announcers
 from orchestrator.file_server.shares.large_attributes import small_attribute_findings
 from orchestrator.file_server.shares.newer_defaults import newer_default_findings
+from orchestrator.file_server.shares.time_machine import time_machine_findings
 from orchestrator.file_server.shares.top_folders import tend_top_folders
 from orchestrator.file_server.shares.unknown_names import unknown_name_findings
 from orchestrator.transport import Transport
@@ -22,6 +23,7 @@ async def share_findings(config: Config, transport: Transport, facts: ClusterFac
         found += await unknown_name_findings(config, transport, node)
         found += await tend_top_folders(config, transport, node, mends=False)
         found += await small_attribute_findings(config, transport, node)
+        found += await time_machine_findings(config, transport, facts, node)
     return found
 
 
