@@ -11,6 +11,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
@@ -18,24 +19,24 @@ import anyio
 import click
 from attrs import asdict
 
-from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
+from orchestrator.abilities.backup.nodes import FILE_JOB_DIR, BackupNodes, KnownBackups, require_backup_section
 from orchestrator.abilities.backup.restore import follow_job
-from orchestrator.abilities.backup.sheet import render_sheet
+from orchestrator.abilities.backup.sheet import SheetTrial, render_sheet, try_repository
 from orchestrator.abilities.backup.start import BackupResult, make_backup
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.account_commands import align_columns
+from orchestrator.cli.backup_files import find_files, restore_files
+from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_to_nodes, read_config, wall_clock
 from orchestrator.cli.invocation import carry_out_job
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
-from orchestrator.errors import ConfigError, RefusedError
+from orchestrator.errors import RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.job import JobSite
-from states.abilities.backup.problems import describe_job
+from states.abilities.backup.problems import DECIDE, PAUSED, describe_job, left_out_problem
 from states.abilities.backup.record import JobOnNode
 from states.abilities.backup.restore import StoredBackup
-from states.model.goal import RefusalKind, Refused
-from states.model.remedy import STATUS, Advice
 from states.model.size_format import format_size
 
 Options = dict[str, Path | None]
@@ -44,6 +45,10 @@ LINE_SECONDS = 10
 NOT_STARTED = (
     "warning: No backup was started, because one is running already. It lacks what has changed since it began.\n"
     "  To wait for it, and then make another one: orchestrate backups now"
+)
+DAMAGE_IS_STORED = (
+    "warning: You have not decided about the ransomware, so this backup may store damaged files.\n"
+    "  Delete no older backup until you have. To decide: orchestrate ransomware"
 )
 MAY_LEAVE_BACKUP = "You may leave with Ctrl-C. The backup goes on, and `orchestrate backups list` shows it."
 MAY_LEAVE_RESTORE = (
@@ -55,9 +60,13 @@ json_option = click.option("--json", "as_json", is_flag=True, help="Print the re
 
 @click.group(cls=SuggestingGroup)
 def backups() -> None:
-    """Start, list and stop the backups of [backup], and print the sheet for a fire.
+    """Start, list and stop backups, get files back, and print the sheet for a fire.
 
     A supervisor starts them by itself. To set them up: `orchestrate explain backup`."""
+
+
+backups.add_command(find_files)
+backups.add_command(restore_files)
 
 
 @backups.command("now")
@@ -77,13 +86,17 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
             with job_progress(MAY_LEAVE_BACKUP, quiet=as_json) as show:
                 await follow_job(nodes, node, show)
 
-        known = await _read_known(site.remote, nodes)
+        known = await nodes.read_all(site.remote.config)
+        if known.is_paused:
+            click.echo(add_current_config_flag(DAMAGE_IS_STORED), err=True)
         return await make_backup(site, known, None if no_wait else follow, trial=trial)
 
     known, has_latest_changes = carry_out_job(obj, _read_config_with_backup(obj), back_up, quiet=as_json)
     if not has_latest_changes:
         click.echo(add_current_config_flag(NOT_STARTED + " --trial" * trial), err=True)
     click.echo(json.dumps(_known_to_json(known)) if as_json else "\n".join(_describe(known)))
+    if not no_wait:
+        _warn_of_left_out(known)
     return 0
 
 
@@ -104,6 +117,7 @@ def list_backups(obj: Options, as_json: bool) -> int:
     else:
         table = [table_of_backups(stored)] if stored else []
         click.echo("\n".join((*table, *_describe(known, has_stored=bool(stored)))))
+        _warn_of_left_out(known)
     return 0
 
 
@@ -113,18 +127,21 @@ def list_backups(obj: Options, as_json: bool) -> int:
 def stop_backup(obj: Options, as_json: bool) -> int:
     """Stop the backup or restore that is running. The next backup does not send again what this one has stored."""
 
-    async def stop(_: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> JobOnNode | None:
+    async def stop(_: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> tuple[JobOnNode | None, str]:
         if known.job is None or not known.job.runs:
-            return None
+            job = (await nodes.read(known.copies, about_files=True)).job
+            if job is None or not job.runs:
+                return None, ""
+            await nodes.call(job.node, "the stop", "stop_job", job_folder=FILE_JOB_DIR)
+            return job, "To see how to finish it: orchestrate status"
         if not known.job.restores:  # first, because a supervisor repeats a backup that is only interrupted
             await nodes.keep(known, skipped=wall_clock())
         await nodes.call(known.job.node, "the stop", "stop_job")
-        return known.job
+        return known.job, "To go on: orchestrate up" if known.job.restores else "The next one begins at its usual time."
 
-    job = _run(_read_config_with_backup(obj), stop)
+    job, then = _run(_read_config_with_backup(obj), stop)
     text = "Nothing to do: no backup is running."
     if job is not None:
-        then = "To go on: orchestrate up" if job.restores else "The next one begins at its usual time."
         text = f"Stopped the {'restore' if job.restores else 'backup'} on {job.node}. {then}"
     click.echo(json.dumps({"stopped_on": job and job.node}) if as_json else add_current_config_flag(text))
     return 0
@@ -134,19 +151,24 @@ def stop_backup(obj: Options, as_json: bool) -> int:
 @click.option("--json", "as_json", is_flag=True, help="Print the sheet's text in a JSON object.")
 @click.pass_obj
 def print_sheet(obj: Options, as_json: bool) -> int:
-    """Print all that you need after the loss of both servers. It has the password, so keep it safe, and elsewhere."""
+    """Print all that you need after the loss of both servers. It has the password, so keep it safe, and elsewhere.
 
-    async def read_size(_: NodeScriptRunner, __: BackupNodes, known: KnownBackups) -> int | None:
-        return known.record.backup.bytes if known.record.backup else None
+    It tries the repository, and warns if the sheet does not open it."""
+
+    async def try_sheet(_: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> tuple[int | None, SheetTrial]:
+        size = known.record.backup.bytes if known.record.backup else None
+        return size, await run_with_busy_notice("trying the repository", partial(try_repository, nodes, known))
 
     config = _read_config_with_backup(obj)
     try:
-        size = _run(config, read_size)
+        size, trial = _run(config, try_sheet)
     except RefusedError:  # the servers may be lost already
-        size = None
-    sheet = render_sheet(config, size)
+        size, trial = None, SheetTrial(None, "no node answers")
+    sheet = trial.as_comment() + render_sheet(config, size)
     _make_output_file_private()
-    click.echo(json.dumps({"sheet": sheet}) if as_json else sheet, nl=as_json)
+    click.echo(json.dumps({"sheet": sheet, "opens": trial.opens}) if as_json else sheet, nl=as_json)
+    if not trial.opens:
+        click.echo(add_current_config_flag(trial.as_warning()), err=True)
     return 0
 
 
@@ -205,10 +227,7 @@ def job_progress(introduction: str, *, quiet: bool) -> Iterator[Callable[[JobOnN
 
 
 def _read_config_with_backup(obj: Options) -> Config:
-    config = read_config(obj)
-    if not config.backup.repository:
-        raise ConfigError(f"{config.path} has no [backup]\n  To read how to write one: orchestrate explain backup")
-    return config
+    return require_backup_section(read_config(obj))
 
 
 def _run(config: Config, work: Callable[[NodeScriptRunner, BackupNodes, KnownBackups], Awaitable[Result]]) -> Result:
@@ -218,17 +237,9 @@ def _run(config: Config, work: Callable[[NodeScriptRunner, BackupNodes, KnownBac
     async def connect_and_work() -> Result:
         async with connect_to_nodes(config) as remote:
             nodes = BackupNodes(remote.transport, config.backup)
-            return await work(remote, nodes, await _read_known(remote, nodes))
+            return await work(remote, nodes, await nodes.read_all(config))
 
     return anyio.run(connect_and_work)
-
-
-async def _read_known(remote: NodeScriptRunner, nodes: BackupNodes) -> KnownBackups:
-    known = await nodes.read(remote.config.storage_nodes)
-    if not known.copies:
-        seen, advice = "no node answers as root", Advice("to see why", STATUS)
-        raise RefusedError(Refused("layer-needs-lower", "read the backups", seen, advice, RefusalKind.UNREACHABLE))
-    return known
 
 
 def _describe(known: KnownBackups, *, has_stored: bool = False) -> Iterator[str]:
@@ -246,6 +257,15 @@ def _describe(known: KnownBackups, *, has_stored: bool = False) -> Iterator[str]
         yield f"Last trial restore: {_local_time(trial.at)}. {trial.files} files came back with their content and rights."
     if known.job is not None and known.job.runs:
         yield f"{describe_job(known.job)}."
+    if known.is_paused:
+        yield add_current_config_flag(f"{PAUSED}.\n  next: {DECIDE}")
+
+
+def _warn_of_left_out(known: KnownBackups) -> None:
+    if known.record.backup is not None and known.record.backup.left_out:
+        found = left_out_problem(known.record.backup)
+        text = f"warning: {found.what}.\n  seen: {found.evidence}\n  next: {found.remedy}"
+        click.echo(add_current_config_flag(text), err=True)
 
 
 def _known_to_json(known: KnownBackups) -> dict[str, object]:
@@ -258,4 +278,5 @@ def _known_to_json(known: KnownBackups) -> dict[str, object]:
         "last_backup": record.backup and asdict(record.backup),
         "last_trial": record.trial and asdict(record.trial),
         "running": running,
+        "is_paused": known.is_paused,
     }

@@ -9,8 +9,8 @@ SECOND_SPELLINGS = {
     ("backup", "list"): ("backups", "list"),
     ("backup", "stop"): ("backups", "stop"),
     ("backup", "sheet"): ("backups", "sheet"),
-    ("backup", "restore"): ("restore",),
-    ("backups", "restore"): ("restore",),
+    ("backup", "restore"): ("backups", "restore"),
+    ("backup", "find"): ("backups", "find"),
     ("splitbrain", "recover"): ("recover-splitbrain",),
     ("splitbrain", "repair"): ("recover-splitbrain",),
     ("recover", "splitbrain"): ("recover-splitbrain",),
@@ -19,7 +19,7 @@ SECOND_SPELLINGS = {
 ANSWERS = {
     "restore": """What do you want back?
   A file or folder, from a previous version: orchestrate versions restore PATH
-  A file or folder, from the backup: orchestrate explain 'get a folder back'
+  A file or folder, from the backup: orchestrate backups restore PATH
   Files that were saved at a split brain: orchestrate splitbrain put-back ARCHIVE
   The whole pair, on blank servers: orchestrate explain fire"""
 }

@@ -22,6 +22,13 @@ MISREAD_REPOSITORIES = {
 }
 """restic takes a part of these for the host, the port or the folder, and its errors would then quote the password."""
 BACKUP_TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ"
+LARGEST_NUMBERS = {
+    "upload_limit": 100_000,
+    "download_limit": 100_000,
+    "trial_days": 366,
+    "trial_percent": 100,
+    "trial_gigabytes": 1_000_000,
+}
 S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
 
@@ -43,11 +50,15 @@ class BackupSection:
     Values: times such as `"22:00"`."""
     upload_limit: float = 0.0
     """How fast a backup may send. 0: no limit. Values: Mbit/s."""
+    download_limit: float = 0.0
+    """How fast a trial restore may fetch. 0: as fast as `upload_limit`. Values: Mbit/s."""
     trial_days: float = 7.0
     """How often a backup is followed by a [trial restore](backup-reference.md#the-trial-restore). 0: never.
     Values: days, up to 366."""
     trial_percent: float = 2.0
     """How much of the repository each trial reads. The parts take turns. Values: percent, 0 to 100."""
+    trial_gigabytes: float = 50.0
+    """A trial reads less than `trial_percent` if that is more than this. 0: no limit. Values: GB."""
     restore: str = ""
     """The backup that `up` [restores onto a blank pair](fire.md) before it serves. `init --from-sheet` writes it.
     Values: a time that `orchestrate backups list` prints."""
@@ -85,7 +96,7 @@ class BackupSection:
             yield "backup.repository: a place outside the replicated disk was expected"
         if len(self.minutes) < len(self.at):
             yield f'backup.at: times like ["12:30", "22:00"] were expected, found {list(self.at)}'
-        for key, most in (("upload_limit", 100_000), ("trial_days", 366), ("trial_percent", 100)):
+        for key, most in LARGEST_NUMBERS.items():
             if not 0 <= getattr(self, key) <= most:
                 yield f"backup.{key}: a number from 0 to {most} was expected, found {getattr(self, key):g}"
         if self.restore and not re.fullmatch(BACKUP_TIME, self.restore, re.ASCII):

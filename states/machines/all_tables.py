@@ -34,6 +34,7 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "drill": drill.TABLE,
     "backup": backup.BACKUP,
     "rebuild": backup.REBUILD,
+    "backup-restore": backup.FILE_RESTORE,
     "version": versions.VERSION,
     "restore": versions.RESTORE,
     "request": requests.TABLE,
@@ -43,7 +44,7 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "addresses": addresses.TABLE,
     "node": node.TABLE,
 }
-JOBS = ("rolling", "drill", "backup", "rebuild", "version", "restore")
+JOBS = ("rolling", "drill", "backup", "rebuild", "backup-restore", "version", "restore")
 """The tables of long jobs. No plan has their steps."""
 LISTS = frozenset({"record", "preparation", "request"})
 """These are lists of steps: a planner names the state and takes its row, and nothing depends on where the row leads."""

@@ -6,20 +6,23 @@ for the nodes, such as that of Debian 12.
 
 from __future__ import annotations
 
+import io
 import os
 import shutil
 import subprocess
 import time
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, redirect_stderr, redirect_stdout
 from types import SimpleNamespace
 from unittest import mock
 
 import anyio
+import pytest
 
 from fixtures.lab.containers import NAMES
 from fixtures.torture.versioned_server import START_REPOSITORY, STOP_REPOSITORY
 from orchestrator.abilities.backup.probe import PROBES
 from orchestrator.abilities.backup.restore import restore_backup
+from orchestrator.cli import main
 from orchestrator.cli.discover import BlankServersError
 from orchestrator.config import load
 from orchestrator.probes.probe import Question
@@ -94,6 +97,19 @@ class Office(Pair):
             node=node.name, folder=VIEW, folders=folders, validity_check=check, leave_to=mock.AsyncMock()
         )
 
+    def command(self, *words, code=0):
+        """Return what a command prints to stdout and to stderr. A word may have blanks."""
+        out, err = io.StringIO(), io.StringIO()
+        with (
+            mock.patch("orchestrator.cli.common.make_transport", return_value=self),
+            redirect_stdout(out),
+            redirect_stderr(err),
+            pytest.raises(SystemExit) as ended,
+        ):
+            main(["-c", str(self.path), *words])
+        assert ended.value.code == code, out.getvalue() + err.getvalue()
+        return out.getvalue(), err.getvalue()
+
     def alarms(self, *, leads=False, later=0):
         """What the probe answers. `leads`: to the leading supervisor."""
         remote = SimpleNamespace(config=load(self.path), transport=self)
@@ -121,6 +137,10 @@ class Office(Pair):
             mock.patch("orchestrator.abilities.backup.start.consistent_view", self.view),
             mock.patch(
                 "orchestrator.abilities.backup.start.look_at_all_nodes",
+                mock.AsyncMock(side_effect=lambda _: self.facts()),
+            ),
+            mock.patch(
+                "orchestrator.abilities.backup.get_back.look_at_all_nodes",
                 mock.AsyncMock(side_effect=lambda _: self.facts()),
             ),
             mock.patch("orchestrator.abilities.backup.start.choose_node", side_effect=lambda *_: self.reader.name),

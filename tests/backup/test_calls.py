@@ -22,6 +22,7 @@ from orchestrator.abilities.backup import start as starting
 from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
 from orchestrator.abilities.backup.on_node import loader
 from orchestrator.abilities.backup.on_node.job import unit_settings
+from orchestrator.abilities.backup.sheet import SheetTrial
 from orchestrator.cli import backups as cli
 from orchestrator.cli.backups import stop_backup
 from orchestrator.config.backup import BackupSection
@@ -31,9 +32,11 @@ from states.abilities.backup.record import BackupRecord, GoodBackup, GoodTrial, 
 
 def test_each_module_is_sent_and_has_the_syntax_of_python_3_7():
     paths = list(Path(loader.__file__).parent.glob("[a-z]*.py"))
-    assert {one.stem for one in paths} == {"loader", *loader.MODULES}
+    sent = {name for name in (*loader.MODULES, *loader.FILE_MODULES) if name.startswith(loader.PACKAGE)}
+    assert {f"{loader.PACKAGE}.{one.stem}" for one in paths if one.stem != "loader"} == sent
     for path in paths:
-        ast.parse(path.read_text(), feature_version=(3, 7))
+        is_about_files = f"{loader.PACKAGE}.{path.stem}" in loader.FILE_MODULES
+        ast.parse(path.read_text(), feature_version=(3, 9 if is_about_files else 7))
 
 
 def test_a_call_needs_only_a_bare_python(tmp_path):
@@ -86,11 +89,12 @@ def test_a_backup_that_was_running_already_does_not_pass_for_a_new_one(monkeypat
 
     nodes = mock.AsyncMock()
     nodes.read.side_effect = nodes.keep.side_effect = lambda _: states[-1]
+    nodes.read_all.return_value = states[0]
     site = mock.Mock(watch=mock.Mock(show_message=partial(click.echo, err=True)))
     for module, name, value in (
         (cli, "_read_config_with_backup", mock.Mock()),
         (cli, "carry_out_job", lambda _, __, work, **___: anyio.run(work, site)),
-        (cli, "_read_known", mock.AsyncMock(return_value=states[0])),
+        (cli, "BackupNodes", lambda *_: nodes),
         (cli, "follow_job", follow),
         (starting, "BackupNodes", lambda *_: nodes),
         (starting, "start_backup", start),
@@ -103,8 +107,9 @@ def test_a_backup_that_was_running_already_does_not_pass_for_a_new_one(monkeypat
 
 
 def test_a_sheet_that_is_sent_to_a_file_is_private(tmp_path, monkeypatch):
-    for name in ("_read_config_with_backup", "_run", "render_sheet"):
+    for name in ("_read_config_with_backup", "render_sheet"):
         monkeypatch.setattr(cli, name, mock.Mock(return_value="secret"))
+    monkeypatch.setattr(cli, "_run", lambda *_: (None, SheetTrial(True)))
     with (sheet := tmp_path / "sheet.toml").open("w") as file, redirect_stdout(file):
         sheet.chmod(0o644)
         cli.print_sheet.main([], standalone_mode=False)

@@ -8,6 +8,7 @@ import pytest
 from attrs import evolve
 
 from orchestrator.abilities.snapshots.view import _freeze_limit_and_advice
+from states.abilities.backup.attempts import changes_for_new_attempt, lost_attempt, without_stale_failure
 from states.abilities.backup.causes import Cause, diagnose
 from states.abilities.backup.problems import EXPLANATIONS, backup_problems
 from states.abilities.backup.record import (
@@ -114,12 +115,37 @@ def test_a_record_is_read_as_it_was_written_and_counts_only_for_its_repository()
         (failure(Stage.RESTORE, "write /srv/files/a: no space left on device"), Cause.TARGET_FULL),
         (failure(Stage.START, "unreachable: n2 (root@192.0.2.12:22): No route to host", 0), Cause.UNKNOWN),
         (failure(Stage.OPEN, "unable to start the sftp session, error: unexpected EOF"), Cause.NO_SFTP_SESSION),
+        (
+            failure(said="Fatal: invalid lock file: LoadRaw(<lock/aaaaaaaaaa>): invalid data returned"),
+            Cause.UNREADABLE_LOCK,
+        ),
+        (failure(said="unable to create lock in backend: nonce is invalid"), Cause.UNREADABLE_LOCK),
         (failure(Stage.START, "python3: not found", 127), Cause.NOT_INSTALLED),
         (failure(Stage.START, "FileNotFoundError: No such file or directory", 0), Cause.UNKNOWN),
     ],
 )
 def test_causes_that_look_alike(found, cause):
     assert diagnose(found)[0] is cause
+
+
+def test_a_long_line_keeps_its_reason():
+    assert diagnose(failure(said=f"/files{'/deep' * 900}: input/output error", code=3))[1].endswith("output error")
+
+
+def test_an_attempt_without_a_result_names_its_node_in_place_of_an_earlier_failure():
+    record = evolve(GOOD, started=MIDNIGHT + 9, storing_on="n2", backup_failure=failure(said="connection refused"))
+    losses = [lost_attempt(record, *seen) for seen in ((["n1"], []), (["n2"], []), (["n2"], ["n2"]))]
+    shown = [diagnose(without_stale_failure(record, one).backup_failure)[0] for one in losses]
+    assert shown == [Cause.NODE_SILENT, Cause.NODE_BOOTED, Cause.INTERRUPTED]
+    assert without_stale_failure(GOOD, losses[0]) == GOOD
+    assert lost_attempt(evolve(record, skipped=MIDNIGHT + 10), ["n2"], ["n2"]) is None
+
+
+def test_a_result_from_a_wrong_clock_does_not_pass_for_that_of_a_new_attempt():
+    future = MIDNIGHT + 400 * DAY
+    record = evolve(GOOD, backup=evolve(GOOD.backup, at=future), backup_failure=failure(at=future))
+    begun = evolve(record, **changes_for_new_attempt(record, MIDNIGHT))
+    assert max(begun.backup.at, begun.backup_failure.at) < begun.started
 
 
 def test_each_cause_is_explained():

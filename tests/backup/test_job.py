@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.abilities.backup.on_node.backup_job import Backup
+from orchestrator.abilities.backup.on_node.backup_job import Backup, smaller_part
 from orchestrator.abilities.backup.on_node.failure import JobError
+from orchestrator.abilities.backup.on_node.fetch import FolderBatches
 from orchestrator.abilities.backup.on_node.restic import Complaints, Restic
 from orchestrator.abilities.backup.on_node.restore_job import Restore
 from states.abilities.backup.causes import Cause, diagnose
+from states.abilities.backup.problems import left_out_problem
 from states.abilities.backup.record import BackupRecord, Failure, Stage, parse_record
 
 AHEAD = 4e9
@@ -82,6 +84,46 @@ def test_after_a_power_cut_at_its_end_a_restore_only_removes_its_marks(tmp_path,
     assert {one.name for one in tmp_path.rglob("*") if one.is_file()} == {"letter", "restored"}
 
 
+def test_a_trial_reads_no_more_than_its_cap():
+    assert [smaller_part("8/50", 7, size, 50) for size in (2500, 10_000, 10**9)] == ["8/50", "8/200", "8/256"]
+    assert smaller_part("1/1", 7, 10**9, 0) == "1/1"
+
+
+def test_batches_are_whole_folders_of_about_the_same_count():
+    found = FolderBatches(0)
+    found.limit = 10
+    for folder, files in (("/a", 1), ("/a/b", 5), ("/a/c", 5), ("/a/d", 2), ("/a [e]", 30), ("/f", 1)):
+        found.add({"path": folder, "type": "dir"})
+        for number in range(files):
+            found.add({"path": f"{folder}/{number}", "type": "file", "size": 1})
+    assert found.finish() == [(["/a/b", "/a/c"], 10), (["/a", r"/a \[e\]"], 33)]
+
+
+@pytest.mark.parametrize(("count", "is_complete"), [(100, True), (101, False)])
+def test_a_few_unreadable_files_are_named_and_many_fail_the_backup(tmp_path, monkeypatch, count, is_complete):
+    def run(_, stage, *__, hear=None, tolerates=None, folder=None, **___):
+        said = Complaints(tolerates)
+        if stage == "backup":
+            counts = ("total_bytes_processed", "total_files_processed", "files_new", "files_changed", "data_added")
+            hear({"message_type": "summary", "snapshot_id": "2", **dict.fromkeys(counts, 1)})
+        if folder == str(tmp_path):
+            for number in range(count):
+                said.take(ERRNO.replace('"/a"', f'"/a{number}"'))
+            if not said.has_only_tolerated(3):
+                raise JobError(stage, said.text, 3)
+        return said
+
+    monkeypatch.setattr(Restic, "run", run)
+    monkeypatch.setattr(Restic, "version", lambda _: (0, 14))
+    record = recorded_backup(tmp_path, pair="ours", cluster="nas", upload_kib=0, mounts={"files": "/srv/files"})
+    if is_complete:
+        found = left_out_problem(record.backup)
+        assert ("100 files" in found.what, "dmesg" in found.remedy) == (True, True)
+        assert found.evidence.startswith("/srv/files/a0: input/output error; ")
+    else:
+        assert (record.backup, diagnose(record.backup_failure)[0]) == (None, Cause.UNREADABLE_FILES)
+
+
 RETRY = "Save(<data/ab>) returned error, retrying after 1.2s: write: connection reset by peer"
 BANNER = "subprocess ssh: Authorized use only"
 QUESTION = "Is there a repository at the following location?"
@@ -124,6 +166,7 @@ def test_of_two_first_backups_into_one_repository_only_the_faster_one_counts(tmp
             stored.append(["time=T1", "pair=theirs"])
             counts = ("total_bytes_processed", "total_files_processed", "files_new", "files_changed", "data_added")
             hear({"message_type": "summary", "snapshot_id": "2", **dict.fromkeys(counts, 1)})
+        return Complaints()
 
     monkeypatch.setattr(Restic, "run", run)
     monkeypatch.setattr(Restic, "version", lambda _: (0, 14))

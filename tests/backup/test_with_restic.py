@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from unittest import mock
@@ -32,7 +31,6 @@ from tests.backup.office_support import (
     fill,
     started_office,
 )
-from tests.lab.task_pages import DOCS
 from tests.layers.ctdb import pair_support as ctdb
 from tests.support.containers import started
 from tests.users.pair_support import CLUSTER, Pair
@@ -48,12 +46,7 @@ until ss -Hltn sport 22 | grep -q .; do sleep 0.1; done
 
 
 def get_a_folder_back(office):
-    """With the lines of the manual."""
-    lines = re.search(r"```sh\n(export .*?)```", (DOCS / "backup.md").read_text(), re.DOTALL)[1]
-    lines = re.sub(r"rest:\S+", REPOSITORY, lines).replace("/files/accounts", "/all")
-    lines = lines.replace("restic restore ID", "restic restore --tag mount=files latest")
-    office.server.run(f"set -e; export RESTIC_PASSWORD={PASSWORD}\n{lines}", check=True)
-    office.server.run("cd /srv/files && mv restored/all/diary all/former", check=True)
+    office.type("backups restore described/diary --to described/former --yes")
     assert [office.can(name, f"{name}s-word", "get former -") for name in ("anna", "bob")] == [True, False]
 
 
@@ -240,9 +233,9 @@ def test_sftp_is_a_repository_once_the_nodes_can_log_in(tmp_path):
             office.type("backups now", code=4)
             return office.alarms()[0][1]
 
-        assert cause() in ("unreachable", "no-sftp-session")  # restic may lose what ssh has said
+        assert cause() == "unreachable"
         host_key = vault.run(SERVE_SFTP, check=True).stdout
-        assert cause() in ("login-refused", "no-sftp-session")
+        assert cause() == "login-refused"
         for node in office.nodes:
             node.write("/root/.ssh/known_hosts", f"{vault.address} {host_key}")
             key = node.run(NEW_KEY, "/root/.ssh/id_ed25519", check=True).stdout

@@ -8,7 +8,7 @@ from fixtures.situations import HERE, load
 from orchestrator.run.job import RowWork
 from states.abilities.backup.record import JobOnNode, Stage
 from states.abilities.backup.restore import RestoreTarget
-from states.abilities.backup.table import BackupKind, BackupState, rebuild_state
+from states.abilities.backup.table import BackupKind, BackupState, FileRestoreState, rebuild_state
 from states.abilities.drill.plan import DrillPlan
 from states.abilities.drill.table import Victim
 from states.abilities.versions.table import VersionState, restore_state
@@ -32,6 +32,7 @@ WAYS = [
     ("rebuild", rebuild_state("then", evolve(RESTORING, runs=False), [HALF]), None, "start_restore restore_files"),
     ("rebuild", rebuild_state("then", RESTORING, [HALF]), None, "restore_files"),
     ("rebuild", rebuild_state("then", None, [evolve(BLANK, restored="then")]), None, ""),
+    ("backup-restore", FileRestoreState.WOULD_OVERWRITE, None, "keep_overwritten fetch_and_place"),
     ("version", VersionState.UNTRIMMED, None, "trim take_snapshots finish_version"),
     ("restore", restore_state(discards=False, has_newer=True, destroys=True), None, "keep_present copy_back"),
     ("restore", restore_state(discards=False, has_newer=True, destroys=False), None, "copy_back"),
@@ -39,6 +40,7 @@ WAYS = [
     ("restore", restore_state(discards=True, has_newer=False, destroys=True), None, "copy_back"),
 ]
 ENDS = {"store_files": "Storing", "restore_files": "Restored", "finish_version": "Taken", "copy_back": "Restored"}
+ENDS |= {"fetch_and_place": "Restored"}
 ROWS = [(name, row) for name in JOBS if name != "rolling" for row in MACHINES[name]]
 
 
@@ -86,7 +88,13 @@ def refusing_rule(goal, facts, name, event):
 
 @pytest.mark.parametrize(
     ("name", "event"),
-    [("version", "trim"), ("restore", "copy_back"), ("rebuild", "start_restore"), ("request", "put_back")],
+    [
+        ("version", "trim"),
+        ("restore", "copy_back"),
+        ("rebuild", "start_restore"),
+        ("request", "put_back"),
+        ("backup-restore", "fetch_and_place"),
+    ],
 )
 def test_only_a_primary_is_written_to(tmp_path, name, event):
     config = loaded(tmp_path, CTDB)

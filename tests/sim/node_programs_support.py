@@ -102,7 +102,7 @@ class NodePrograms:
         self.restored = STORED if more.get("kind") == "restore" else self.restored
         return {"pair": "", "files": {}, "keeper": 99999, "pid": 99999}
 
-    async def known_backups(self, nodes, names):
+    async def known_backups(self, nodes, names, **_):
         answering = [name for name in names if output_of(await call_node(nodes.transport, name, ":")) is not None]
         return KnownBackups(self.record, dict.fromkeys(answering, self.record), None)
 

@@ -11,10 +11,10 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from orchestrator.abilities.backup.on_node.loader import MODULES
+from orchestrator.abilities.backup.on_node.loader import FILE_MODULES, MODULES, PACKAGE
 from orchestrator.config import Config
 from orchestrator.config.backup import BackupSection
-from orchestrator.errors import StepFailedError
+from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.node_call import ask_each, output_of, run_program, task_if_gone
 from orchestrator.remote_command import CommandEffect, builtin_command
 from orchestrator.text.node_records import RECORD_PATHS
@@ -22,6 +22,7 @@ from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited, Transport
+from states.abilities.backup.attempts import lost_attempt, without_stale_failure
 from states.abilities.backup.causes import CACHE, NOT_FOUND, SIGNS, Cause
 from states.abilities.backup.problems import BACKUP_FAILED, explain_failure
 from states.abilities.backup.record import (
@@ -37,9 +38,15 @@ from states.abilities.backup.record import (
 from states.abilities.backup.restore import StoredBackup
 from states.abilities.backup.schedule import BackupSchedule
 from states.model.facts import ClusterFacts
+from states.model.goal import RefusalKind, Refused
+from states.model.remedy import STATUS, Advice
 from states.model.state_enums import Layer
 
-SHOW_BACKUPS = f"{read_scripts('abilities/backup/state.sh')}\nshow_backups"
+FILE_JOB_DIR = f"{RECORD_PATHS['BACKUP_JOB_DIR']}.files"
+"""A restore of single files has a folder of its own, so that it need not wait for a backup."""
+STATE_SCRIPT = read_scripts("abilities/backup/state.sh")
+SHOW_BACKUPS, SHOW_FILE_JOB = f"{STATE_SCRIPT}\nshow_backups", f"{STATE_SCRIPT}\nshow_backup_job {FILE_JOB_DIR}"
+LOADER = f"{PACKAGE}.loader"
 CALL_SECONDS = 900.0
 """A node without a cache has to fetch the index of the repository."""
 
@@ -57,16 +64,29 @@ class NodeFailedError(StepFailedError):
 @frozen
 class KnownBackups:
     """What the nodes know about backups. `copies`: the record of each node that has answered. `job`: one that runs, or
-    else a restore that has failed."""
+    else a restore that has failed. `is_paused`: the owner has not decided about ransomware. `with_job`: the nodes
+    that have had a job since their boot."""
 
     record: BackupRecord
     copies: Mapping[str, BackupRecord]
     job: JobOnNode | None
+    is_paused: bool = False
+    with_job: frozenset[str] = frozenset()
+
+    @property
+    def lost(self) -> Failure | None:
+        """What has become of the last attempt, if it has no result. All nodes must have been asked."""
+        return None if self.job else lost_attempt(self.record, self.copies, self.with_job)
+
+    @property
+    def current_record(self) -> BackupRecord:
+        """The record without a failure that a later attempt has outdated."""
+        return without_stale_failure(self.record, self.lost)
 
 
 @cache
 def _source(module: str) -> str:
-    return (Path(__file__).with_name("on_node") / f"{module}.py").read_text("utf-8")
+    return (Path(__file__).parents[3] / f"{module.replace('.', '/')}.py").read_text("utf-8")
 
 
 @frozen
@@ -76,26 +96,36 @@ class BackupNodes:
     transport: Transport
     section: BackupSection
 
-    async def call(self, node: str, work: str, call: str, /, **more: object) -> Any:
+    async def call(
+        self,
+        node: str,
+        work: str,
+        call: str,
+        /,
+        *,
+        about_files: bool = False,
+        limit: float = CALL_SECONDS,
+        **more: object,
+    ) -> Any:
         """Run a function of `on_node/calls.py` on a node, and return its result. `work` begins the message of the
-        NodeFailedError."""
+        NodeFailedError. `about_files`: the function is one of `on_node/file_calls.py`."""
         access = {"RESTIC_REPOSITORY": self.section.repository, "RESTIC_PASSWORD": self.section.password}
         request = {
             "call": call,
             "node": node,
-            "modules": {name: _source(name) for name in MODULES},
+            "modules": {name: _source(name) for name in (*MODULES, *(FILE_MODULES if about_files else ()))},
             "environment": {**self.section.environment, **access},
             "secrets": self.section.secrets,
             "signs": {"full": SIGNS[Cause.FULL], "missing": SIGNS[Cause.MISSING]},
             "cache": CACHE,
-            "job_folder": RECORD_PATHS["BACKUP_JOB_DIR"],
+            "job_folder": FILE_JOB_DIR if about_files else RECORD_PATHS["BACKUP_JOB_DIR"],
             "record_file": RECORD_PATHS["BACKUPS_FILE"],
             "last_folder": RECORD_PATHS["LAST_DIR"],
             **more,
         }
-        argv, stdin = ("python3", "-IS", "-X", "utf8", "-c", _source("loader")), json.dumps(request).encode()
+        argv, stdin = ("python3", "-IS", "-X", "utf8", "-c", _source(LOADER)), json.dumps(request).encode()
         outcome = await run_program(
-            self.transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=CALL_SECONDS, stdin=stdin
+            self.transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=limit, stdin=stdin
         )
         if not isinstance(outcome, CommandExited) or outcome.code:
             code = NOT_FOUND if isinstance(outcome, CommandExited) and outcome.code == NOT_FOUND else 0
@@ -106,18 +136,33 @@ class BackupNodes:
             raise NodeFailedError(work, Failure.from_json(answer["failure"]))
         return answer["result"]
 
-    async def start_job(self, node: str, kind: str, **more: object) -> dict[str, Any]:
+    async def start_job(self, node: str, kind: str, **more: Any) -> dict[str, Any]:
         """Start a backup or a restore on a node, and return the job's first state. Raises NodeFailedError."""
         state: dict[str, Any] = await self.call(
-            node, f"the {kind}", "start_job", kind=kind, loader=_source("loader"), **more
+            node,
+            "the backup" if kind == "backup" else "the restore",
+            "start_job",
+            kind=kind,
+            loader=_source(LOADER),
+            **more,
         )
         return state
 
-    async def read(self, nodes: Iterable[str]) -> KnownBackups:
-        """Read the backup record and the job of each node. Starts no process on a node."""
+    async def read_all(self, config: Config) -> KnownBackups:
+        """Read what the storage nodes know. Raises RefusedError if none answers."""
+        known = await self.read(config.storage_nodes)
+        if not known.copies:
+            seen, advice = "no node answers as root", Advice("to see why", STATUS)
+            raise RefusedError(Refused("layer-needs-lower", "read the backups", seen, advice, RefusalKind.UNREACHABLE))
+        return known
+
+    async def read(self, nodes: Iterable[str], *, about_files: bool = False) -> KnownBackups:
+        """Read the backup record and the job of each node. Starts no process on a node. `about_files`: read only the job
+        that restores single files."""
+        script = SHOW_FILE_JOB if about_files else SHOW_BACKUPS
 
         async def ask(node: str) -> str | None:
-            return output_of(await self.transport.run(builtin_command(node, SHOW_BACKUPS, (), CommandEffect.READ, 20)))
+            return output_of(await self.transport.run(builtin_command(node, script, (), CommandEffect.READ, 20)))
 
         answers = await ask_each(nodes, ask)
         said = {node: OutputSections.parse(text).found for node, text in answers.items() if text is not None}
@@ -126,8 +171,11 @@ class BackupNodes:
             parse_job(node, one.get("running") or one.get("ended", ""), runs="running" in one)
             for node, one in said.items()
         )
-        record = newest_record(copies.values(), self.section.shown_repository)
-        return KnownBackups(record, copies, current_job(filter(None, found), record))
+        jobs = list(filter(None, found))
+        results = (job.record for job in jobs if job.record is not None)
+        record = newest_record((*copies.values(), *results), self.section.shown_repository)
+        is_paused = any("paused" in one for one in said.values())
+        return KnownBackups(record, copies, current_job(jobs, record), is_paused, frozenset(job.node for job in jobs))
 
     async def keep(self, known: KnownBackups, **changes: Any) -> KnownBackups:
         """Change the record, and give it to each node that lacks it. Raises NodeFailedError if no node has it then."""
@@ -144,13 +192,20 @@ class BackupNodes:
         await ask_each([node for node, one in known.copies.items() if one != record], write)
         if errors and record not in copies.values():
             raise errors[0]
-        return KnownBackups(record, copies, known.job)
+        return evolve(known, record=record, copies=copies)
 
     async def list_backups(self, node: str) -> dict[StoredBackup, dict[str, Any]]:
         """Return the complete backups, oldest first, each with what a node needs to restore it. Raises
         NodeFailedError."""
         listed = await self.call(node, "the list of backups", "list_backups")
         return {StoredBackup(one["time"], one["cluster"], one["files"], one["bytes"]): one for one in listed}
+
+
+def require_backup_section(config: Config) -> Config:
+    """Return the configuration. Raises ConfigError if it has no [backup]."""
+    if not config.backup.repository:
+        raise ConfigError(f"{config.path} has no [backup]\n  To read how to write one: orchestrate explain backup")
+    return config
 
 
 def schedule_of(section: BackupSection) -> BackupSchedule:

@@ -17,7 +17,14 @@ from orchestrator.node.lease import own_holder_id
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
-from states.abilities.backup.problems import ALARM_KINDS, RESTORE_UNFINISHED, SUBJECT, backup_problems, describe_job
+from states.abilities.backup.problems import (
+    ALARM_KINDS,
+    PAUSED,
+    RESTORE_UNFINISHED,
+    SUBJECT,
+    backup_problems,
+    describe_job,
+)
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
 
 ASK_SECONDS = 30
@@ -39,11 +46,14 @@ async def _ask_backups(question: Question) -> Answer:
             known = evolve(known, record=evolve(known.record, backup_failure=error.failure))
     is_watched = question.may_repair or config.supervise.on_nodes
     schedule = schedule_of(config.backup)
-    found = backup_problems(schedule, known.record, known.job, question.now, is_watched=is_watched)
+    found = backup_problems(
+        schedule, known.current_record, known.job, question.now, is_watched=is_watched, is_paused=known.is_paused
+    )
     may_miss_job = any(name not in known.copies for name in question.running)
     problems = question.keep_raised(found, lambda one: may_miss_job and one.code == RESTORE_UNFINISHED.code)
     job = known.job
-    return Answer(problems, activities=(describe_job(job),) if job and not job.restores else ())
+    activities = [describe_job(job)] if job and not job.restores else []
+    return Answer(problems, activities=(*activities, *[PAUSED] * (known.is_paused and bool(schedule.minutes))))
 
 
 async def _keep_schedule(question: Question, journal: Journal, nodes: BackupNodes, known: KnownBackups) -> KnownBackups:
@@ -57,7 +67,7 @@ async def _keep_schedule(question: Question, journal: Journal, nodes: BackupNode
     local, server = time.localtime(question.now), serving_node(config, facts)
     second_of_day = 3600 * local.tm_hour + 60 * local.tm_min + local.tm_sec
     is_due = schedule_of(config.backup).is_due(known.record, question.now, second_of_day)
-    if not is_due or server is None or any(node.maintenance for node in facts.nodes):
+    if not is_due or known.is_paused or server is None or any(node.maintenance for node in facts.nodes):
         return known
     holder = f"{own_holder_id()}-backup{SUPERVISOR_SUFFIX}"  # not that of a repair, so that the lease keeps them apart
 

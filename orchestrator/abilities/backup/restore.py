@@ -19,6 +19,7 @@ from orchestrator.config.mount_options import FLUSH_EACH_NAME, options_for_share
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.run.job import JobSite, RowWork, running_job
 from orchestrator.text.node_records import RECORD_PATHS
+from orchestrator.text.sanitize import sanitize_text
 from states.abilities.backup.record import JobOnNode
 from states.abilities.backup.restore import RestoreTarget, is_restored, refuse_restore, refuse_unfit_targets
 from states.abilities.backup.table import REBUILD, Rebuild, rebuild_state
@@ -36,19 +37,23 @@ POLL_SECONDS = 2.0
 SILENT_POLLS = 30
 
 
-async def follow_job(nodes: BackupNodes, node: str, show: Callable[[JobOnNode], None]) -> JobOnNode | None:
+async def follow_job(
+    nodes: BackupNodes, node: str, show: Callable[[JobOnNode], None], *, about_files: bool = False
+) -> JobOnNode | None:
     """Wait until the job on that node has ended, and return it if it is a restore that has failed. Raises
-    StepFailedError if the node stays silent."""
+    StepFailedError if the node stays silent. `about_files`: as for `BackupNodes.read`."""
     silent = 0
     while silent < SILENT_POLLS:
-        known = await nodes.read([node])
+        known = await nodes.read([node], about_files=about_files)
         if known.copies and (known.job is None or not known.job.runs):
             return known.job
         if known.job is not None:
             show(known.job)
         silent = 0 if known.copies else silent + 1
         await anyio.sleep(POLL_SECONDS)
-    raise StepFailedError(f"{node} does not answer. If it still runs, its work goes on.\n  next: type the same again")
+    raise StepFailedError(
+        f"{node} has stopped answering in the middle of its work. If it still runs, that work goes on.\n  next: type the same again"
+    )
 
 
 async def restore_backup(site: JobSite, facts: ClusterFacts, show: Callable[[JobOnNode], None]) -> bool:
@@ -80,8 +85,13 @@ async def restore_backup(site: JobSite, facts: ClusterFacts, show: Callable[[Job
         running.leaves_work = True
         if (failed := await follow_job(nodes, node, show_everywhere)) is not None and failed.failure is not None:
             raise NodeFailedError("the restore", failed.failure)
-        if not is_restored(time, await _inspect(config, nodes, homes)):
+        filled = await _inspect(config, nodes, homes)
+        if not is_restored(time, filled):
             raise StepFailedError(f"The restore on {node} was interrupted.\n  next: type the same again")
+        for target in filled:
+            for path in target.left_out:
+                place = sanitize_text(f"{config.mounts[target.name]}{path}")
+                site.watch.show_message(f"warning: Not restored, because Linux allows a path 4,095 bytes: {place}")
 
     job, resource = site.new_job(JobKind.REBUILD, node), resources_with_mounts(config)[0]
     async with running_job(site, job, facts, resource) as running:

@@ -8,10 +8,16 @@ import tomllib
 from pathlib import Path
 from typing import Any
 
+from attrs import frozen
+
+from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups, NodeFailedError
 from orchestrator.config import Config
 from orchestrator.config.backup import BackupSection
 from orchestrator.errors import ConfigError
+from orchestrator.text.sanitize import sanitize_text
 from orchestrator.text.write_toml import toml_key, toml_value
+from states.abilities.backup.causes import Cause, diagnose
+from states.abilities.backup.problems import EXPLANATIONS
 from states.health.last_tests import last_successes
 from states.model.facts import ClusterFacts
 from states.model.size_format import format_size
@@ -31,6 +37,44 @@ HEADING = """\
 # Clients used {addresses}. More: orchestrate explain fire
 
 """
+
+
+@frozen
+class SheetTrial:
+    """Whether the sheet opens the repository; None if that could not be tried. `why`: follows "because". `task`: what a
+    person has to do."""
+
+    opens: bool | None
+    why: str = ""
+    task: str = "when a node answers,"
+
+    @property
+    def _sentence(self) -> str:
+        what = "was not tried on the repository" if self.opens is None else "DOES NOT OPEN the repository"
+        return f"This sheet {what}, because {self.why}."
+
+    def as_comment(self) -> str:
+        """The first lines of the sheet, because a warning on a terminal is soon forgotten."""
+        return "" if self.opens else f"# {self._sentence}\n#\n"
+
+    def as_warning(self) -> str:
+        """The warning for a sheet that is not known to open the repository."""
+        return f"warning: {self._sentence}\n  next: {self.task} print it again: orchestrate backups sheet"
+
+
+async def try_repository(nodes: BackupNodes, known: KnownBackups) -> SheetTrial:
+    """Let a node open the repository with the secrets of the sheet."""
+    try:
+        await nodes.call(list(known.copies)[-1], "the trial of the sheet", "try_repository")
+    except NodeFailedError as error:
+        cause, seen = diagnose(error.failure)
+        if cause is Cause.MISSING and known.record.backup is None:
+            return SheetTrial(None, "there is no repository yet", "after `orchestrate backups now`,")
+        why, task = (words.format(node=error.failure.node) for words in EXPLANATIONS[cause])
+        why += f": {sanitize_text(seen)}" if cause is Cause.UNKNOWN else ""
+        is_wrong = cause in (Cause.WRONG_PASSWORD, Cause.LOGIN_REFUSED, Cause.MISSING)
+        return SheetTrial(False if is_wrong else None, why, f"{task}. Then")
+    return SheetTrial(True)
 
 
 def render_sheet(config: Config, used_bytes: int | None) -> str:

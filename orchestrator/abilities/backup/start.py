@@ -31,6 +31,7 @@ from orchestrator.errors import ConfigError, LeaseHeldError, RefusedError, StepF
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job import JobSite, RowWork, RunningJob, running_job
 from orchestrator.run.job_records import require_no_job
+from states.abilities.backup.attempts import changes_for_new_attempt
 from states.abilities.backup.problems import describe_job
 from states.abilities.backup.record import BackupRecord, Failure, Stage
 from states.abilities.backup.table import BACKUP, BackupKind, BackupState
@@ -70,11 +71,11 @@ async def start_backup(site: JobSite, facts: ClusterFacts, known: KnownBackups, 
         raise RefusedError(Refused("layer-needs-lower", "back up", "no node serves", Advice("to see why", STATUS)))
     nodes, resources = BackupNodes(remote.transport, remote.config.backup), resources_with_mounts(remote.config)
     async with running_job(site, site.new_job(JobKind.BACKUP, server), facts, resources[0]) as running:
-        known = await nodes.keep(known, started=clock(), since=known.record.since or clock())
+        known = await nodes.keep(known, **changes_for_new_attempt(known.current_record, clock()))
+        backup = _Backup(running, nodes, known, AsyncExitStack(), trial)
         try:
             reader = choose_node(remote, facts, resources[0])
-            async with AsyncExitStack() as snapshots:
-                backup = _Backup(running, nodes, known.record, snapshots, trial)
+            async with backup.snapshots:
                 works = {
                     "open_repository": RowWork(server, backup.open_repository),
                     "take_snapshot": RowWork(reader, backup.take_snapshots),
@@ -82,11 +83,11 @@ async def start_backup(site: JobSite, facts: ClusterFacts, known: KnownBackups, 
                 }
                 await running.follow(BACKUP, BackupState.DUE, BackupKind(has_own_program=False), works)
         except NodeFailedError as error:
-            await nodes.keep(known, backup_failure=evolve(error.failure, at=clock()))
+            await nodes.keep(backup.known, backup_failure=evolve(error.failure, at=clock()), storing_on="")
             raise
         except (RefusedError, StepFailedError) as error:
             why = Failure(clock(), server, Stage.SNAPSHOT, 0, " ".join(str(error).split()))
-            await nodes.keep(known, backup_failure=why)
+            await nodes.keep(backup.known, backup_failure=why, storing_on="")
             raise
 
 
@@ -96,7 +97,7 @@ class _Backup:
 
     running: RunningJob
     nodes: BackupNodes
-    record: BackupRecord
+    known: KnownBackups
     snapshots: AsyncExitStack
     trial: bool
     prepared: dict[str, Any] = Factory(dict)
@@ -113,7 +114,7 @@ class _Backup:
             "prepare_backup",
             mount=self.config.mounts[first_mount(self.config)],
             with_ctdb=has_ctdb_identity(self.config),
-            may_create=self.record.backup is None,  # a repository that has vanished must not be replaced without a word
+            may_create=self.known.record.backup is None,  # one that has vanished must not be replaced without a word
         )
 
     async def take_snapshots(self) -> None:
@@ -121,11 +122,12 @@ class _Backup:
             self.views.append(await self.snapshots.enter_async_context(consistent_view(self.running, resource)))
 
     async def leave_to_node(self) -> None:
-        config, record, views, now = self.config, self.record, self.views, self.running.site.clock()
+        config, views, now = self.config, self.views, self.running.site.clock()
         folders = {mount: folder for view in views for mount, folder in view.folders.items()}
         if lacking := [mount for mount in config.mounts.values() if mount not in folders]:
             raise StepFailedError(f"the snapshot lacks {lacking[0]}, because no node has a file system mounted there")
-        schedule = schedule_of(config.backup)
+        self.known = await self.nodes.keep(self.known, storing_on=views[0].node)
+        record, schedule = self.known.record, schedule_of(config.backup)
         state = await self.nodes.start_job(
             views[0].node,
             "backup",
@@ -137,9 +139,12 @@ class _Backup:
             first=first_mount(config),
             with_ctdb=has_ctdb_identity(config),
             views={name: folders[mount] for name, mount in config.mounts.items()},
+            mounts=config.mounts,
             view_top=views[0].folder,
             validity_checks=[view.validity_check for view in views],
             upload_kib=round(config.backup.upload_limit * KIB_IN_MBIT),
+            download_kib=round((config.backup.download_limit or config.backup.upload_limit) * KIB_IN_MBIT),
+            most_read_bytes=round(config.backup.trial_gigabytes * 1e9),
             trial=self.trial or schedule.is_trial_due(record, now),
             part=schedule.part_to_read(record),
         )
@@ -166,6 +171,8 @@ async def make_backup(
                 break
             await follow(known.job.node)
         known = await nodes.keep(await nodes.read(known.copies))
+        if known.lost is not None:
+            raise NodeFailedError("the backup", known.lost)
         _raise_if_failed(known.record)
         if has_started or is_second:  # a second one has begun after this command, whoever has started it
             return BackupResult(known, has_latest_changes=True)

@@ -1,8 +1,15 @@
-# This node's job and its record of backups. It starts no process. The job comes first, because it writes the record before it ends.
-show_backups() {
+# The job in the folder $1, if this node has had one since its boot. It starts no process.
+show_backup_job() {
 	local pid line
-	if [ -r $BACKUP_JOB_DIR/state ] && read -r pid line <$BACKUP_JOB_DIR/state; then
-		if [ "/proc/$pid/fd/9" -ef $BACKUP_JOB_DIR/lock ]; then printf '==running\n%s\n' "$line"; else printf '==ended\n%s\n' "$line"; fi
+	if [ -r "$1/state" ] && read -r pid line <"$1/state"; then
+		if [ "/proc/$pid/fd/9" -ef "$1/lock" ]; then printf '==running\n%s\n' "$line"; else printf '==ended\n%s\n' "$line"; fi
 	fi
+}
+
+# This node's job and its record of backups. The job comes first, because it writes the record before it ends.
+show_backups() {
+	local line
+	show_backup_job $BACKUP_JOB_DIR
+	[ ! -e /var/lib/orchestrate/ransomware/undecided ] || printf '==paused\n'
 	[ ! -e $BACKUPS_FILE ] || { read -r line <$BACKUPS_FILE && printf '==record\n%s\n' "$line"; } || [ -r $BACKUPS_FILE ]
 }

@@ -9,6 +9,8 @@ from enum import Enum
 from states.abilities.backup.record import Failure, Stage
 
 NOT_FOUND, SOME_FILES_UNREAD = 127, 3
+NODE_SILENT, NODE_BOOTED, ENDED_EARLY = 1001, 1002, 1003
+"""Codes that no program can have, for an attempt without a result."""
 CACHE = "/var/cache/orchestrate"
 SHOWN_CHARACTERS = 300
 
@@ -23,6 +25,7 @@ class Cause(Enum):
     DIFFERS = "differs"
     WRONG_PASSWORD = "wrong-password"  # noqa: S105 - the name of a cause
     LOCKED = "locked"
+    UNREADABLE_LOCK = "unreadable-lock"
     NODE_FULL = "node-full"
     TARGET_FULL = "target-full"
     FULL = "full"
@@ -31,12 +34,17 @@ class Cause(Enum):
     NO_SFTP_SESSION = "no-sftp-session"
     MISSING = "missing"
     DAMAGED = "damaged"
+    NODE_SILENT = "node-silent"
+    NODE_BOOTED = "node-booted"
+    INTERRUPTED = "interrupted"
     UNKNOWN = "unknown"
 
 
 SIGNS = {
     Cause.WRONG_PASSWORD: r"wrong password or no key found",
     Cause.LOCKED: r"repository is already locked",
+    Cause.UNREADABLE_LOCK: r"invalid lock file|<lock/\w+>.*invalid data"
+    r"|unable to create lock in backend: .*(nonce is invalid|ciphertext verification failed)",
     Cause.NODE_FULL: rf"({CACHE}.*|(/run/orchestrate|restic-temp-pack)\S*) no space left",
     Cause.FULL: r"no space left|insufficient storage|quota exceeded|cap exceeded|minimum free (disk|drive) threshold",
     Cause.LOGIN_REFUSED: r"401 unauthorized|403 forbidden|access denied|permission denied \(|host key verification"
@@ -55,21 +63,34 @@ EMPTY_WORDS = re.compile(
     r"|\nunable to create lock in backend$"
 )
 """restic's last lines, which follow the one with the cause."""
+BY_CODE = {
+    NOT_FOUND: Cause.NOT_INSTALLED,
+    NODE_SILENT: Cause.NODE_SILENT,
+    NODE_BOOTED: Cause.NODE_BOOTED,
+    ENDED_EARLY: Cause.INTERRUPTED,
+}
 BY_STAGE = {Stage.SNAPSHOT: Cause.NO_SNAPSHOT, Stage.OWNER: Cause.OTHER_PAIR, Stage.COMPARE: Cause.DIFFERS}
 READING_STAGES = (Stage.SAMPLE, Stage.CHECK, Stage.RESTORE)
 
 
 def diagnose(failure: Failure) -> tuple[Cause, str]:
-    """Return the cause of a failure, and the line of output that shows it."""
+    """Return the cause of a failure, and the line of output that shows it. A long line is cut in the middle, because
+    its reason is at the end."""
+    cause, line = _cause_and_line(failure)
+    half = SHOWN_CHARACTERS // 2
+    return cause, line if len(line) <= SHOWN_CHARACTERS else f"{line[: half - 3]}...{line[-half:]}"
+
+
+def _cause_and_line(failure: Failure) -> tuple[Cause, str]:
     lines = failure.said.splitlines() or [f"exit {failure.code}"]
-    if failure.code == NOT_FOUND:
-        return Cause.NOT_INSTALLED, lines[-1]
+    if failure.code in BY_CODE:
+        return BY_CODE[failure.code], lines[-1]
     if failure.stage in BY_STAGE:
-        return BY_STAGE[failure.stage], lines[0][:SHOWN_CHARACTERS]
+        return BY_STAGE[failure.stage], lines[0]
     retries = [one for one in lines if RETRY.search(one)]
     telling = [one for one in EMPTY_WORDS.sub("", failure.said).splitlines() if one.strip()] or lines
     if (failure.stage, failure.code) == (Stage.BACKUP, SOME_FILES_UNREAD):
-        return Cause.UNREADABLE_FILES, next((one for one in telling if one[0] == "/"), telling[-1])[:SHOWN_CHARACTERS]
+        return Cause.UNREADABLE_FILES, next((one for one in telling if one[0] == "/"), telling[-1])
     if KILLED in lines[-1]:
         return Cause.UNKNOWN, lines[-1]
     # A job of days survives many errors that it retries. They count first only if it was ended in the middle of them.
@@ -78,8 +99,8 @@ def diagnose(failure: Failure) -> tuple[Cause, str]:
         for shown, sign in SIGNS.items():
             line = next((one for one in candidates if re.search(sign, one, re.IGNORECASE)), None)
             if line is not None and (cause := _cause_behind(shown, failure)) is not None:
-                return cause, line[:SHOWN_CHARACTERS]
-    return Cause.UNKNOWN, telling[-1][:SHOWN_CHARACTERS]
+                return cause, line
+    return Cause.UNKNOWN, telling[-1]
 
 
 def _cause_behind(shown: Cause, failure: Failure) -> Cause | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from states.abilities.backup.causes import CACHE, Cause, diagnose
-from states.abilities.backup.record import BackupRecord, Failure, JobOnNode, Stage
+from states.abilities.backup.record import BackupRecord, Failure, GoodBackup, JobOnNode, Stage
 from states.abilities.backup.schedule import BackupSchedule
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
@@ -14,12 +14,21 @@ from states.model.size_format import format_size
 
 BACKUP_FAILED = ProblemKind("backup-failed", Severity.WARNING)
 BACKUP_OLD = ProblemKind("backup-old", Severity.WARNING)
+BACKUP_LACKS_FILES = ProblemKind("backup-lacks-files", Severity.WARNING)
 TRIAL_FAILED = ProblemKind("trial-restore-failed", Severity.WARNING)
 TRIAL_OLD = ProblemKind("trial-restore-old", Severity.WARNING)
 RESTORE_UNFINISHED = ProblemKind("restore-unfinished", Severity.CRITICAL, comes_first=True)
-ALARM_KINDS = (BACKUP_FAILED, BACKUP_OLD, TRIAL_FAILED, TRIAL_OLD, RESTORE_UNFINISHED)
+ALARM_KINDS = (BACKUP_FAILED, BACKUP_OLD, BACKUP_LACKS_FILES, TRIAL_FAILED, TRIAL_OLD, RESTORE_UNFINISHED)
 SUBJECT = "backup"
 BACK_UP_NOW = orchestrate_command("backups", "now")
+PAUSED = (
+    "Scheduled backups are paused until you have decided about the ransomware, so that the good ones are not pushed out"
+)
+DECIDE = Advice("to decide", orchestrate_command("ransomware"))
+TASK_BY_REASON = {
+    "file name too long": "move the innermost folders higher up, or delete them. Linux allows a path 4,095 bytes",
+    "input/output error": "look for errors of the disk in `dmesg` on {node}",
+}
 
 EXPLANATIONS = {
     Cause.NOT_INSTALLED: ("{node} lacks a program", "install restic and python3 on both nodes"),
@@ -28,15 +37,22 @@ EXPLANATIONS = {
         "the repository has the backups of another pair",
         "write a new `repository` into [backup]. If you want those files back, read `orchestrate explain fire` instead",
     ),
-    Cause.UNREADABLE_FILES: ("some files cannot be read", "look for errors of the disk in `dmesg` on {node}"),
+    Cause.UNREADABLE_FILES: (
+        "restic cannot read some files",
+        "correct what the quoted message names. After an input/output error, read `dmesg` on {node}",
+    ),
     Cause.DIFFERS: ("a restored file differs from its original", "check the memory and the root disk of {node}"),
     Cause.WRONG_PASSWORD: ("the repository has another password", "correct `password` in [backup]"),
     Cause.LOCKED: (
         "the repository is locked",
         "wait until the other restic has ended. A lock that it has left is removed after 30 minutes",
     ),
+    Cause.UNREADABLE_LOCK: (
+        "a lock in the repository cannot be read",
+        "if no other restic is using the repository, run `restic unlock --remove-all` on it",
+    ),
     Cause.NODE_FULL: ("the root disk of {node} is full", f"make room for {CACHE} on {{node}}"),
-    Cause.TARGET_FULL: ("the files do not fit on the new disks", "enlarge them, as `orchestrate explain growing` says"),
+    Cause.TARGET_FULL: ("the files do not fit on the volume", "enlarge it, as `orchestrate explain growing` says"),
     Cause.FULL: ("the repository is full", "give it more room, or delete old backups with `restic forget --prune`"),
     Cause.LOGIN_REFUSED: (
         "the login to the repository has failed",
@@ -45,13 +61,19 @@ EXPLANATIONS = {
     Cause.UNREACHABLE: ("{node} cannot reach the repository", "check its server, and the network between them"),
     Cause.NO_SFTP_SESSION: (
         "{node} gets no SFTP session",
-        "let root of each node log in there with a key, and accept the server's host key, as `orchestrate explain sftp` says",
+        "as root on {node}, connect with `sftp`, which prints the reason. `orchestrate explain sftp` says how",
     ),
     Cause.MISSING: ("{node} finds no repository there", "mount its disk, or correct `repository` in [backup]"),
     Cause.DAMAGED: (
         "the repository is damaged",
         "run `restic check --read-data` on it and follow its advice, or write a new `repository` into [backup]",
     ),
+    Cause.NODE_SILENT: (
+        "{node} has stopped answering during it",
+        "see whether {node} is off with `orchestrate status`",
+    ),
+    Cause.NODE_BOOTED: ("{node} went off during it", "see why with `orchestrate history`"),
+    Cause.INTERRUPTED: ("it was interrupted on {node}", "read `journalctl -u 'orchestrate-backup-*'` on {node}"),
     Cause.UNKNOWN: ("of an error on {node}", "correct what the quoted message names"),
 }
 """What follows "because", and what a person has to do."""
@@ -80,22 +102,43 @@ def describe_job(job: JobOnNode) -> str:
     return f"{job.node} {ACTIVITIES.get(job.stage, 'opens the repository')}{share}{left}"
 
 
+def left_out_problem(backup: GoodBackup) -> Problem:
+    """Return the problem for a backup that lacks files. Only its evidence has their names."""
+    things = "1 file or folder" if backup.left_out == 1 else f"{backup.left_out} files or folders"
+    named = [f"{one.path}: {one.why or 'restic names no cause'}" for one in backup.examples]
+    seen = "; ".join(one if one.isprintable() else ascii(one) for one in named)
+    task = next((TASK_BY_REASON[one.why] for one in backup.examples[:1] if one.why in TASK_BY_REASON), "")
+    words = task.format(node=backup.node) or "correct what the quoted message names"
+    advice = Advice(command=BACK_UP_NOW, first=ManualTask(ManualTaskKind.REPAIR_NODE, words, backup.node))
+    return Problem(BACKUP_LACKS_FILES, SUBJECT, f"the last backup has everything but {things}", seen, advice)
+
+
 def backup_problems(
-    schedule: BackupSchedule, record: BackupRecord, job: JobOnNode | None, now: float, *, is_watched: bool
+    schedule: BackupSchedule,
+    record: BackupRecord,
+    job: JobOnNode | None,
+    now: float,
+    *,
+    is_watched: bool,
+    is_paused: bool = False,
 ) -> Iterator[Problem]:
     """Yield the problems with backups, trial restores and an unfinished restore. `job`: one that runs, or else a
-    restore that has failed. `is_watched`: a supervisor starts the backups."""
+    restore that has failed. `is_watched`: a supervisor starts the backups. `is_paused`: it does not, because of ransomware."""
     if job is not None and job.restores:
         yield restore_problem(job)
         return
     if record.backup_failure is not None:
         yield explain_failure(BACKUP_FAILED, "the last backup", record.backup_failure, BACK_UP_NOW)
+    if record.backup is not None and record.backup.left_out:
+        yield left_out_problem(record.backup)
     if record.trial_failure is not None:
         yield explain_failure(TRIAL_FAILED, "the trial restore from the backup", record.trial_failure, BACK_UP_NOW)
     if schedule.is_overdue(record, now) or not (is_watched or record.backup or record.backup_failure or job):
         age = format_time_left(abs(now - record.backup.at)) if record.backup else ""
         what = f"the last backup is {age} old" if age else "the files have no backup yet"
-        yield Problem(BACKUP_OLD, SUBJECT, what, *_why_overdue(record, job))
+        yield Problem(
+            BACKUP_OLD, SUBJECT, what, *((PAUSED, DECIDE) if is_paused and not job else _why_overdue(record, job))
+        )
     elif schedule.is_trial_overdue(record, now) and record.trial_failure is None:
         what = f"a restore from the backup is not tried as often as trial_days = {schedule.trial_days:g} asks"
         advice = Advice("to try one now", (*BACK_UP_NOW, "--trial"))

@@ -45,8 +45,17 @@ class Failure:
 
 
 @frozen
+class LeftOutPath:
+    """A file or folder that restic could not read. `path`: shortened in the middle. `why`: in the words of Linux."""
+
+    path: str
+    why: str
+
+
+@frozen
 class GoodBackup:
-    """A backup that has succeeded. `at`: when its snapshot was taken. `read_files`: those that were new or changed."""
+    """A backup that has succeeded. `at`: when its snapshot was taken. `read_files`: those that were new or changed.
+    `left_out`: how many files and folders it lacks, and `examples`: the first of them."""
 
     at: float
     node: str
@@ -54,6 +63,16 @@ class GoodBackup:
     bytes: int
     read_files: int
     added_bytes: int
+    left_out: int = 0
+    examples: tuple[LeftOutPath, ...] = ()
+
+    @classmethod
+    def from_json(cls, found: dict[str, Any]) -> GoodBackup:
+        """Build a backup from its JSON form. Raises ValueError, KeyError and TypeError."""
+        files, size, read, added = (int(found[key]) for key in ("files", "bytes", "read_files", "added_bytes"))
+        examples = tuple(LeftOutPath(str(one["path"]), str(one["why"])) for one in found.get("examples", ()))
+        left_out = int(found.get("left_out", 0))
+        return cls(_seconds(found["at"]), str(found["node"]), files, size, read, added, left_out, examples)
 
 
 @frozen
@@ -71,7 +90,8 @@ class GoodTrial:
 class BackupRecord:
     """What each node stores about the pair's backups and trial restores. `serial` grows with each change, so that the
     newer of two records is known without a clock. `since`: when the pair got this repository. `started`: the last
-    attempt. `skipped`: when a person last stopped a backup. A failure stays until the same work succeeds."""
+    attempt. `skipped`: when a person last stopped a backup. A failure stays until the same work succeeds.
+    `storing_on`: the node that has got the last attempt, until it has noted the result."""
 
     serial: int = 0
     repository: str = ""
@@ -82,6 +102,7 @@ class BackupRecord:
     backup_failure: Failure | None = None
     trial: GoodTrial | None = None
     trial_failure: Failure | None = None
+    storing_on: str = ""
 
     def to_json(self) -> dict[str, Any]:
         """Return the record in the JSON form that `parse_record` reads."""
@@ -94,17 +115,17 @@ def parse_record(text: str) -> BackupRecord:
     try:
         found = json.loads(text)
         backup, trial = found["backup"], found["trial"]
-        sizes = (int(backup[key]) for key in ("files", "bytes", "read_files", "added_bytes"))
         return BackupRecord(
             int(found["serial"]),
             str(found["repository"]),
             _seconds(found["since"]),
             _seconds(found["started"]),
             _seconds(found["skipped"]),
-            backup and GoodBackup(_seconds(backup["at"]), str(backup["node"]), *sizes),
+            backup and GoodBackup.from_json(backup),
             found["backup_failure"] and Failure.from_json(found["backup_failure"]),
             trial and GoodTrial(_seconds(trial["at"]), str(trial["node"]), int(trial["files"]), int(trial["number"])),
             found["trial_failure"] and Failure.from_json(found["trial_failure"]),
+            str(found.get("storing_on", "")),
         )
     except (ValueError, KeyError, TypeError, OverflowError):
         return BackupRecord()
@@ -126,7 +147,7 @@ def newest_record(records: Iterable[BackupRecord], repository: str) -> BackupRec
 @frozen
 class JobOnNode:
     """The last backup or restore on a node since its boot. `done`, `total`: bytes of its stage. `failure`: of a
-    restore."""
+    restore. `record`: with the result of a backup."""
 
     node: str
     runs: bool
@@ -137,6 +158,7 @@ class JobOnNode:
     total: int = 0
     seconds_left: float | None = None
     failure: Failure | None = None
+    record: BackupRecord | None = None
 
 
 def current_job(jobs: Iterable[JobOnNode], record: BackupRecord) -> JobOnNode | None:
@@ -155,8 +177,8 @@ def parse_job(node: str, text: str, *, runs: bool) -> JobOnNode | None:
         found = json.loads(text)
         failure = found["failure"] and Failure.from_json(found["failure"])
         progress = int(found["done"]), int(found["total"]), found["seconds_left"]
-        return JobOnNode(
-            node, runs, found["kind"] == "restore", Stage(found["stage"]), found["began"], *progress, failure
-        )
+        record = parse_record(json.dumps(found["record"])) if "record" in found else None
+        restores = found["kind"] != "backup"
+        return JobOnNode(node, runs, restores, Stage(found["stage"]), found["began"], *progress, failure, record)
     except (ValueError, KeyError, TypeError):
         return None

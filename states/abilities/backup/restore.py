@@ -12,6 +12,9 @@ from states.model.profiles import NO_STACK
 from states.model.remedy import UP, Advice, advise_edit, orchestrate_command
 from states.model.size_format import format_size
 
+SPARE_BYTES = 16 << 20
+"""For restic's folders, and for what clients write meanwhile."""
+
 
 @frozen
 class StoredBackup:
@@ -25,13 +28,15 @@ class StoredBackup:
 
 @frozen
 class RestoreTarget:
-    """A mounted file system. `is_used`: it has a file or a user. `restoring`, `restored`: the time of a backup."""
+    """A mounted file system. `is_used`: it has a file or a user. `restoring`, `restored`: the time of a backup.
+    `left_out`: the first paths that were too long to be restored."""
 
     name: str
     total_bytes: int
     is_used: bool
     restoring: str
     restored: str
+    left_out: Sequence[str] = ()
 
 
 def goal_without_servers(goal: Goal) -> Goal:
@@ -83,6 +88,15 @@ def refuse_unfit_targets(backup: StoredBackup, room: Mapping[str, int]) -> Refus
                 Advice("to read how to grow it", orchestrate_command("explain", "growing")),
             )
     return None
+
+
+def refuse_files_without_room(needed_bytes: int, free_bytes: int) -> Refused | None:
+    """Refuse to restore files that would fill the file system. They lie beside those that they replace, until all have
+    arrived."""
+    if needed_bytes + SPARE_BYTES <= free_bytes:
+        return None
+    seen = f"the files need {format_size(needed_bytes / 1024)}, and {format_size(free_bytes / 1024)} are free"
+    return Refused("restore-needs-room", "restore", seen, "restore a smaller part, or first delete files")
 
 
 def shrinking_warning(backups: Sequence[StoredBackup], chosen: StoredBackup) -> str:

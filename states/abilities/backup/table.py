@@ -1,4 +1,4 @@
-"""The tables of a backup, and of the rebuild from one."""
+"""The tables of a backup, of the rebuild from one, and of the restore of single files."""
 
 from __future__ import annotations
 
@@ -19,6 +19,8 @@ START_BACKUP = job_step("start-backup")
 RUN_PROGRAM = job_step("run-backup-program")
 REMOVE_VIEW = job_step("remove-snapshot-of-backup")
 START_RESTORE = job_step("start-restore-of-backup", rules=("write-where-primary",))
+KEEP_OVERWRITTEN = job_step("keep-files-before-backup-restore")
+FETCH_AND_PLACE = job_step("restore-files-from-backup", rules=("write-where-primary",))
 
 
 class BackupState(Enum):
@@ -47,6 +49,15 @@ class Rebuild(Enum):
     RESTORED = "Restored"
 
 
+class FileRestoreState(Enum):
+    """What the restore of a file or folder needs next."""
+
+    WOULD_OVERWRITE = "WouldOverwrite"  # only on a pair with versions
+    READY = "Ready"
+    RESTORED = "Restored"
+
+
+F = FileRestoreState
 B, US, AWAITED, ONE = BackupState, TransitionTrigger.US, TransitionTrigger.AWAITED, OnNodes.ONE
 
 # fmt: off
@@ -61,6 +72,10 @@ BACKUP = (
 REBUILD = (
     Row("start_restore",   Rebuild.UNFILLED,  Rebuild.FILLING,   US, START_RESTORE,   ONE, because="cluster.toml names a backup", doing="beginning the restore"),
     Row("restore_files",   Rebuild.FILLING,   Rebuild.RESTORED,  AWAITED, because="restic restores the files", doing="restoring the files"),
+)
+FILE_RESTORE = (
+    Row("keep_overwritten", F.WOULD_OVERWRITE, F.READY,          US, KEEP_OVERWRITTEN, OnNodes.EACH, because="a version keeps what is overwritten", doing="keeping the present files in a version"),
+    Row("fetch_and_place",  F.READY,           F.RESTORED,       US, FETCH_AND_PLACE,  ONE,          because="the owner has agreed", doing="fetching the files"),
 )
 # fmt: on
 

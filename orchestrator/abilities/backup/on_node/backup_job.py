@@ -4,21 +4,25 @@ from __future__ import annotations
 
 import filecmp
 import json
+import math
 import os
 import random
+import re
 import stat
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Container, Iterable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from orchestrator.abilities.backup.on_node.failure import JobError, describe_failure
+from orchestrator.abilities.backup.on_node.failure import JobError, describe_failure, shorten
 from orchestrator.abilities.backup.on_node.files import (
     DATABASES,
     IDENTITY_FILES,
     LEFT_OUT,
     STATE_FOLDER,
+    can_hold_attributes,
     own_entries,
     remove,
     replace_file,
@@ -28,9 +32,16 @@ from orchestrator.abilities.backup.on_node.files import (
 )
 from orchestrator.abilities.backup.on_node.job import Job
 from orchestrator.abilities.backup.on_node.record import keep_record, stored_record
-from orchestrator.abilities.backup.on_node.restic import MANIFEST_FORMAT, TAG, literal_pattern
+from orchestrator.abilities.backup.on_node.restic import MANIFEST_FORMAT, TAG, TOO_LONG, literal_pattern
 
 SAMPLE_FILES, SAMPLE_WALKS, LARGEST_SAMPLE_BYTES, SAMPLE_BYTES = 30, 300, 64 << 20, 256 << 20
+LONGEST_SAMPLE_PATH_BYTES = 1024
+"""The trial's own folder comes before it, and all paths have to fit on one command line."""
+MOST_UNREADABLE, NAMED_FILES = 100, 5
+"""More unreadable files are a fault of the disk. Such a backup must not take the place of a good one."""
+NO_ROOM = ("no space left on device", "argument list too long", "numerical result out of range")
+"""What a file system says to an attribute that is too large."""
+PACK_BYTES, MOST_PARTS = 17 << 20, 256
 VIEW_SECONDS = 120
 FIRST_RESTIC_WITH_NO_SCAN = (0, 15)
 
@@ -47,6 +58,7 @@ class Backup(Job):
         self.state["keeper"] = self.keeper.pid
         self.restic.environment["ORCHESTRATE_BACKUP"] = request["view_top"]  # so that it ends with the view
         self.ids: dict[str, str] = {}
+        self.left_out: dict[Path, str] = {}  # by their paths in the views
 
     def run(self) -> None:
         """Wait until the views are valid, back them up, and try a restore if the request asks for one."""
@@ -63,16 +75,24 @@ class Backup(Job):
         try:
             self.record[work] = {"node": self.request["node"], **do()}
         except Exception as error:  # noqa: BLE001 - nobody listens, so the record has to tell of every error
-            has_lost_view = self.keeper.returncode is None and not self._is_view_valid()
-            lost = JobError("snapshot", "clients changed more than the snapshot had room for, or it was removed")
-            failure = describe_failure(self.request, lost if has_lost_view else error, self.state["stage"])
+            failure = describe_failure(self.request, self._explained(error), self.state["stage"])
             failure["at"] = max(failure["at"], self.request["at"])  # the caller's clock may be ahead
         stored = stored_record(self.request)  # a second caller may have noted an attempt meanwhile
         self.record.update(
             {f"{work}_failure": failure, "serial": max(self.record["serial"], stored.get("serial", 0)) + 1}
         )
-        keep_record({**self.request, "record": self.record})
+        self.record["storing_on"] = ""
+        self.state["record"] = self.record  # in memory, so the caller also gets it if the root disk is full
+        self.show(self.state["stage"])
+        with suppress(OSError):
+            keep_record({**self.request, "record": self.record})
         return failure is None
+
+    def _explained(self, error: Exception) -> Exception:
+        """Any error may follow from a lost snapshot."""
+        if self.keeper.returncode is None and not self._is_view_valid():
+            return JobError("snapshot", "clients changed more than the snapshot had room for, or it was removed")
+        return error
 
     def _is_view_valid(self) -> bool:
         quiet: dict[str, Any] = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.DEVNULL)
@@ -107,7 +127,16 @@ class Backup(Job):
         tags = [f"pair={self.request['pair']}", f"files={totals['files']}"]
         tags += [f"bytes.{name}={size}" for name, size in sizes.items()]
         self.ids[""] = self._snapshot(self.settings, tags, "--force")["snapshot_id"]
-        return {"at": self.request["at"], **totals}
+        return {"at": self.request["at"], **totals, "left_out": len(self.left_out), "examples": self._name_left_out()}
+
+    def _name_left_out(self) -> list[dict[str, str]]:
+        """The first paths, as they are on a node that serves. Those that could not be read come first."""
+        named = []
+        for path, why in sorted(self.left_out.items(), key=lambda one: (one[1] == TOO_LONG, one[0]))[:NAMED_FILES]:
+            name, view = next((name, view) for name, view in self.views.items() if view in (path, *path.parents))
+            shown = str(self.request["mounts"][name] / path.relative_to(view))
+            named.append({"path": shorten(shown, 160), "why": shorten(why, 80)})
+        return named
 
     def _gather_settings(self) -> None:
         source = self.views[self.request["first"]] / STATE_FOLDER
@@ -137,26 +166,47 @@ class Backup(Job):
                 done = message.get("bytes_done", 0)
                 self.show("backup", done, max(done, expected_bytes or message.get("total_bytes", 0)))
 
+        unreadable: set[str] = set()
+
+        def tolerates(path: str, why: str) -> bool:
+            if why != TOO_LONG and len(unreadable) <= MOST_UNREADABLE:
+                unreadable.add(path)
+            return folder != self.settings and len(unreadable) <= MOST_UNREADABLE
+
         self.show("backup")
         words = [f"--tag={one}" for one in (TAG, time.strftime("time=%Y-%m-%dT%H:%M:%SZ", time.gmtime(at)), *tags)]
         words += [f"--host={self.request['cluster']}", time.strftime("--time=%Y-%m-%d %H:%M:%S", time.localtime(at))]
         words += [f"--limit-upload={self.request['upload_kib']}", "--one-file-system", *options]
         words += ["--no-scan"] if expected_bytes else []
-        self.restic.run("backup", "backup", "--json", *words, ".", folder=str(folder), hear=hear)
+        said = self.restic.run(
+            "backup", "backup", "--json", *words, ".", folder=str(folder), hear=hear, tolerates=tolerates
+        )
+        for path, why in said.tolerated.items():  # restic names some by their place here, and some by that in its tree
+            self.left_out[Path(path) if f"{path}/".startswith(f"{folder}/") else folder / path.lstrip("/")] = why
         return summary
 
     def _try_restore(self) -> dict[str, Any]:
-        number, count = (self.record["trial"] or {}).get("number", 0), 0
-        target = Path(self.request["cache"], "trial")
+        """The repository is also checked if the samples fail, and its damage is the graver finding."""
+        number = (self.record["trial"] or {}).get("number", 0)
+        try:
+            count = self._try_samples(number)
+        except (JobError, OSError) as error:
+            raise self._explained(error) from None
+        finally:
+            self.keeper.communicate()
+            del self.restic.environment["ORCHESTRATE_BACKUP"]
+            self._check_repository(number)
+        return {"at": time.time(), "files": count, "number": number + 1}
+
+    def _try_samples(self, seed: int) -> int:
+        count, target = 0, Path(self.request["cache"], "trial")
         for name, view in self.views.items():
             if name in self.ids:
-                count += self._restore_and_compare(self.ids[name], view, choose_sample(view, number), target)
+                sample = choose_sample(view, seed, self.left_out)
+                count += self._restore_and_compare(self.ids[name], view, sample, target)
         settings = [one.relative_to(self.settings) for one in self.settings.rglob("*") if one.is_file()]
         self._restore_and_compare(self.ids[""], self.settings, settings, self.folder / "trial")
-        self.keeper.communicate()
-        del self.restic.environment["ORCHESTRATE_BACKUP"]
-        self._check_repository()
-        return {"at": time.time(), "files": count, "number": number + 1}
+        return count
 
     def _restore_and_compare(self, snapshot: str, original: Path, files: list[Path], target: Path) -> int:
         self.show("sample")
@@ -164,36 +214,58 @@ class Backup(Job):
         target.mkdir(0o700, parents=True)
         try:
             if files:
-                patterns = (f"--include=/{literal_pattern(str(one))}" for one in files)
-                self.restic.run("sample", "restore", snapshot, "--target", str(target), *patterns)
-                compare_restored(original, target, files)
+                unfit = {one for one in _with_folders(files) if not can_hold_attributes(target, original / one)}
+                listed = {re.sub("[\ud800-\udfff]", "\ufffd", f"/{one}") for one in unfit}
+                words = [f"--include=/{literal_pattern(str(one))}" for one in files]
+                words += [f"--limit-download={self.request['download_kib']}", "--target", str(target)]
+                self.restic.run(
+                    "sample", "restore", snapshot, *words, tolerates=lambda path, why: path in listed and why in NO_ROOM
+                )
+                compare_restored(original, target, files, unfit)
         finally:
             remove(target)
         return len(files)
 
-    def _check_repository(self) -> None:
+    def _check_repository(self, number: int) -> None:
         """Run `restic check`, at first without the lock. The lock would keep the owner's restic out for hours, and the
-        lock of a node that has just died would block it. A concurrent prune looks like damage, so a failure counts only
-        if a check with the lock fails too."""
+        lock of a node that has just died would block it. A concurrent prune looks like damage, so a new failure counts
+        only if a check with the lock fails too."""
         self.show("check")
         for left in Path(self.request["cache"], "restic").glob("restic-check-cache-*"):
             remove(left)
-        words = ["check", *([f"--read-data-subset={self.request['part']}"] if self.request["part"] else [])]
+        words = ["check", f"--limit-download={self.request['download_kib']}"]
+        if self.request["part"]:
+            packs = self.restic.run("check", "--no-lock", "list", "packs").lines
+            part = smaller_part(self.request["part"], number, packs * PACK_BYTES, self.request["most_read_bytes"])
+            words.append(f"--read-data-subset={part}")
         try:
             self.restic.run("check", "--no-lock", *words)
         except JobError:
+            if (self.record["trial_failure"] or {}).get("stage") == "check":
+                raise
             self.restic.run("check", *words)
 
 
-def choose_sample(top: Path, seed: int) -> list[Path]:
-    """Choose the files for a trial restore. Random walks find them, because listing all files can take hours."""
+def smaller_part(part: str, number: int, stored_bytes: int, most_bytes: int) -> str:
+    """Return `part`, such as "3/50", or a smaller one if it has more than `most_bytes`. `number`: of the trial."""
+    parts = min(math.ceil(stored_bytes / most_bytes), MOST_PARTS) if most_bytes else 0
+    return f"{number % parts + 1}/{parts}" if parts > int(part.partition("/")[2]) else part
+
+
+def choose_sample(top: Path, seed: int, left_out: Container[Path] = ()) -> list[Path]:
+    """Choose the files for a trial restore. Random walks find them, because listing all files can take hours.
+    `left_out`: what the backup lacks."""
     chooser, chosen = random.Random(seed), {}  # noqa: S311 - a sample, no secret
-    listed = {top: sorted(own_entries(top))}
+
+    def usable(paths: Iterable[Path]) -> list[Path]:
+        return sorted(one for one in paths if one not in left_out and len(bytes(one)) <= LONGEST_SAMPLE_PATH_BYTES)
+
+    listed = {top: usable(own_entries(top))}
     for _ in range(SAMPLE_WALKS):
         path = top
         while stat.S_ISDIR(path.lstat().st_mode):
             if path not in listed:
-                listed[path] = sorted(path.iterdir())
+                listed[path] = usable(path.iterdir())
             if not listed[path]:
                 break
             path = chooser.choice(listed[path])
@@ -205,14 +277,19 @@ def choose_sample(top: Path, seed: int) -> list[Path]:
     return sorted(chosen)
 
 
-def compare_restored(original: Path, restored: Path, files: list[Path]) -> None:
-    """Raise JobError if one of these restored files, or a folder above it, is missing or differs from its original."""
-    for name in sorted({*files, *(folder for one in files for folder in one.parents)} - {Path()}):
+def _with_folders(files: list[Path]) -> list[Path]:
+    return sorted({*files, *(folder for one in files for folder in one.parents)} - {Path()})
+
+
+def compare_restored(original: Path, restored: Path, files: list[Path], unfit: Container[Path] = ()) -> None:
+    """Raise JobError if one of these restored files, or a folder above it, is missing or differs from its original.
+    `unfit`: those whose extended attributes are too large for the disk of `restored`."""
+    for name in _with_folders(files):
         ours, theirs = original / name, restored / name
         if not os.path.lexists(theirs):
             raise JobError("compare", f"{name} was not restored")
         wanted, found = rights_of(ours), rights_of(theirs)
-        differing = [key for key in wanted if wanted[key] != found[key]]
+        differing = [key for key in wanted if wanted[key] != found[key] and (key != "attributes" or name not in unfit)]
         if name in files and not filecmp.cmp(ours, theirs, shallow=False):
             differing.append("content")
         if differing:

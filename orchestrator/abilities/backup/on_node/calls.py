@@ -6,7 +6,7 @@ import fcntl
 import json
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +15,7 @@ from orchestrator.abilities.backup.on_node.failure import JobError, describe_fai
 from orchestrator.abilities.backup.on_node.files import (
     CTDB_DATABASES,
     DATABASES,
+    NOT_RESTORED_FILE,
     PAIR_FILE,
     PATH,
     RESTORED_FILE,
@@ -27,7 +28,7 @@ from orchestrator.abilities.backup.on_node.files import (
     run_tool,
     server_folder,
 )
-from orchestrator.abilities.backup.on_node.job import run_job, start_job, stop_job
+from orchestrator.abilities.backup.on_node.job import Job, run_job, start_job, stop_job
 from orchestrator.abilities.backup.on_node.record import keep_record
 from orchestrator.abilities.backup.on_node.restic import Restic, complete_backups, fetch_settings
 from orchestrator.abilities.backup.on_node.restore_job import Restore
@@ -67,6 +68,11 @@ def export_from_ctdb() -> dict[str, str]:
     return files
 
 
+def try_repository(request: dict[str, Any]) -> None:
+    """Fail unless the request's secrets open the repository."""
+    Restic(request).open()
+
+
 def list_backups(request: dict[str, Any]) -> list[dict[str, Any]]:
     """Return the complete backups in the repository, oldest first."""
     restic = Restic(request)
@@ -93,6 +99,7 @@ def inspect_mount(request: dict[str, Any]) -> dict[str, Any]:
         "is_used": "\nuser:" in read_word(folder / "users/accounts") or any(files),
         "restoring": read_word(folder / RESTORING_FILE),
         "restored": read_word(folder / RESTORED_FILE),
+        "left_out": json.loads(read_word(folder / NOT_RESTORED_FILE) or "[]"),
     }
 
 
@@ -101,6 +108,7 @@ CALLS: tuple[Callable[[dict[str, Any]], Any], ...] = (
     stop_job,
     keep_record,
     prepare_backup,
+    try_repository,
     list_backups,
     read_settings,
     inspect_mount,
@@ -109,13 +117,18 @@ CALLS: tuple[Callable[[dict[str, Any]], Any], ...] = (
 
 def main(request: dict[str, Any], *, is_job: bool) -> None:
     """Run the job, or run the call and print its answer. Called by `loader.py`."""
+    answer(request, CALLS, (Restore if request["kind"] == "restore" else Backup) if is_job else None)
+
+
+def answer(request: dict[str, Any], calls: Iterable[Callable[[dict[str, Any]], Any]], job: type[Job] | None) -> None:
+    """Run the job if there is one. Otherwise run the one of `calls` that the request names, and print its answer."""
     os.umask(0o022)
     os.environ["PATH"] = PATH
-    if is_job:
-        run_job(request, Restore if request["kind"] == "restore" else Backup)
+    if job is not None:
+        run_job(request, job)
         return
     try:
-        answer = {"result": next(one for one in CALLS if one.__name__ == request["call"])(request)}
+        found = {"result": next(one for one in calls if one.__name__ == request["call"])(request)}
     except (JobError, OSError) as error:
-        answer = {"failure": describe_failure(request, error, "start")}
-    json.dump(answer, sys.stdout)
+        found = {"failure": describe_failure(request, error, "start")}
+    json.dump(found, sys.stdout)

@@ -9,6 +9,11 @@ SHORTEST_SECRET = 4
 """A shorter one would be found in every other word."""
 
 
+def shorten(text: str, most: int) -> str:
+    """Cut a text in the middle, because a path has its share at the start, and an error has its reason at the end."""
+    return text if len(text) <= most else f"{text[: most // 2 - 2]}...{text[1 - most // 2 :]}"
+
+
 class JobError(Exception):
     """A job or a call has failed. `stage`: a word of `states.abilities.backup.record.Stage`. `code`: restic's, or 0."""
 

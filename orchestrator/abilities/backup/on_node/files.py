@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import base64
+import errno
 import os
-import shutil
 import stat
 import subprocess
 import tempfile
@@ -16,6 +16,7 @@ from typing import Any
 
 STATE_FOLDER, LEFT_OUT = ".orchestrate", (".orchestrate", ".ctdb")
 PAIR_FILE, RESTORING_FILE, RESTORED_FILE = "backup-pair", "restoring", "restored"
+NOT_RESTORED_FILE = "not-restored"
 IDENTITY_FILES = ("users/accounts", "users/name", "domain", PAIR_FILE)
 DATABASES = (
     *(f"samba/{name}.tdb" for name in ("account_policy", "group_mapping", "share_info", "registry", "winbindd_idmap")),
@@ -67,7 +68,7 @@ def unpack(text: str) -> bytes:
 def remove(path: Path) -> None:
     """Remove a file, a link or a whole folder, if it exists."""
     if path.is_dir() and not path.is_symlink():
-        shutil.rmtree(path)
+        run_tool("rm", "-rf", "--", str(path))  # shutil.rmtree fails in a tree that is 1,000 folders deep
     elif os.path.lexists(path):
         path.unlink()
 
@@ -86,6 +87,21 @@ def rights_of(path: Path) -> dict[str, Any]:
     names = set(os.listxattr(path)) - {"security.selinux"}
     attributes = {name: os.getxattr(path, name).hex() for name in sorted(names)}
     return {"owner": found.st_uid, "group": found.st_gid, "mode": stat.S_IMODE(found.st_mode), "attributes": attributes}
+
+
+def can_hold_attributes(folder: Path, original: Path) -> bool:
+    """Whether a file in `folder` can get the extended attributes of `original`. Without the feature ea_inode, ext4 has
+    one block for all of them, and says "No space left on device" to more."""
+    with tempfile.TemporaryFile(dir=folder) as file:
+        try:
+            for name in os.listxattr(original):  # under other names, because a file cannot take a folder's default ACL
+                os.setxattr(file.fileno(), f"user.{name}"[:255], os.getxattr(original, name))
+        except OSError as error:
+            is_full = os.statvfs(folder).f_bavail * os.statvfs(folder).f_frsize < 1 << 20
+            if is_full or error.errno not in (errno.ENOSPC, errno.E2BIG, errno.ERANGE, errno.ENOTSUP):
+                raise
+            return False
+    return True
 
 
 def set_rights(path: Path, rights: dict[str, Any]) -> None:

@@ -102,7 +102,7 @@ def start_job(request: dict[str, Any]) -> dict[str, Any]:
         fcntl.flock(starting, fcntl.LOCK_EX)
         if is_job_running(folder):
             raise JobError("start", "another backup or restore is running")
-        for name in ("state", "settings", "trial"):
+        for name in ("state", "settings", "trial", "result"):
             remove(folder / name)
         replace_file(folder / "job.py", request["loader"].encode())
         replace_file(folder / "request", json.dumps(request).encode())

@@ -8,9 +8,18 @@ import sys
 from pathlib import Path
 from types import ModuleType
 
-MODULES = ("failure", "files", "mounts", "record", "restic", "job", "backup_job", "restore_job", "calls")
-"""Each one imports only those before it, with `from MODULE import NAME`."""
 PACKAGE = "orchestrator.abilities.backup.on_node"
+MODULES = tuple(
+    f"{PACKAGE}.{name}"
+    for name in ("failure", "files", "mounts", "record", "restic", "fetch", "job", "backup_job", "restore_job", "calls")
+)
+"""Each one imports only those before it, with `from MODULE import NAME`. The last one has `main`."""
+FILE_MODULES = (
+    "orchestrator.abilities.placing.on_node",
+    "orchestrator.abilities.clients.holders",
+    *(f"{PACKAGE}.{name}" for name in ("lookup", "comparison", "file_job", "file_calls")),
+)
+"""They follow MODULES in a request about single files, and need Python 3.9."""
 
 
 def load_and_run() -> None:
@@ -18,10 +27,10 @@ def load_and_run() -> None:
     without its packages."""
     is_job = len(sys.argv) > 1
     request = json.loads(Path(sys.argv[1]).read_text() if is_job else sys.stdin.read())
-    for name in MODULES:
-        module = sys.modules[f"{PACKAGE}.{name}"] = ModuleType(f"{PACKAGE}.{name}")
-        exec(compile(request["modules"][name], f"{name}.py", "exec"), vars(module))  # noqa: S102 - our own source
-    sys.modules[f"{PACKAGE}.calls"].main(request, is_job=is_job)
+    for name, source in request["modules"].items():
+        module = sys.modules[name] = ModuleType(name)
+        exec(compile(source, f"{name}.py", "exec"), vars(module))  # noqa: S102 - our own source
+    module.main(request, is_job=is_job)
 
 
 if __name__ == "__main__":

@@ -18,14 +18,21 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote, urlsplit
 
-from orchestrator.abilities.backup.on_node.failure import JobError
+from orchestrator.abilities.backup.on_node.failure import JobError, shorten
 from orchestrator.abilities.backup.on_node.files import PATH, run_tool
 
 MANIFEST_FORMAT = 1
 TAG = "orchestrate"
 OPEN_SECONDS, OPEN_RETRIES, END_SECONDS = 90, 3, 15
-NOT_FOUND = 127
+NOT_FOUND, SOME_FILES_UNREAD = 127, 3
+TOO_LONG = "file name too long"
+MOST_TOLERATED = 10_000
+"""Further errors are not remembered by name."""
+SSH_SECONDS = 20
+IGNORED_ERROR = re.compile(r"ignoring error for (/.*?): (.*)")
+"""What `restore` prints for one file before restic 0.17.1."""
 FIRST_RESTIC_WITH_FEATURES, DEVICE_FEATURE = (0, 17), "device-id-for-hardlinks"
 PROGRESS_LINE = re.compile(r"\[\d+(:\d+)+\] ")
 """`check` prints one every two seconds for hours, and these would push its errors out."""
@@ -54,13 +61,19 @@ class Restic:
             self.environment.setdefault("RESTIC_FEATURES", DEVICE_FEATURE)
 
     def run(
-        self, stage: str, *words: str, folder: str = "/", hear: Callable[[Any], None] = lambda _: None, limit: int = 0
-    ) -> None:
+        self,
+        stage: str,
+        *words: str,
+        folder: str = "/",
+        hear: Callable[[Any], None] = lambda _: None,
+        limit: int = 0,
+        tolerates: Callable[[str, str], bool] = lambda *_: False,
+    ) -> Complaints:
         """Run a command of restic, and raise JobError if it fails. `hear` gets each line of JSON. With a `limit` in
-        seconds, restic's many retries are not waited for."""
+        seconds, restic's many retries are not waited for. `tolerates`: see Complaints."""
         if shutil.which("restic") is None:
             raise JobError(stage, "restic is not installed", NOT_FOUND)
-        argv, said = ("restic", "--cache-dir", f"{self.request['cache']}/restic", *words), Complaints()
+        argv, said = ("restic", "--cache-dir", f"{self.request['cache']}/restic", *words), Complaints(tolerates)
         streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
         with subprocess.Popen(argv, cwd=folder, env=self.environment, errors="replace", **streams) as process:
             timer = threading.Timer(limit or threading.TIMEOUT_MAX, process.kill)
@@ -76,9 +89,12 @@ class Restic:
             finally:
                 timer.cancel()
                 end_politely(process)
-        if code:
+        if code and not said.has_only_tolerated(code):
+            if "unable to start the sftp session" in said.text and "subprocess ssh" not in said.text:
+                said.take(ask_ssh(self.environment))
             killed = f"no answer within {limit} s" if limit else f"restic was ended by signal {-code}"
             raise JobError(stage, f"{said.text}\n{killed}".strip() if code < 0 else said.text, code)
+        return said
 
     def open(self, *, may_create: bool = False) -> None:
         """Check that the repository can be used, and fail soon if it cannot. With `may_create`, a missing repository is
@@ -105,6 +121,15 @@ class Restic:
         ]
         return sorted((one for one in found if "time" in one), key=lambda one: one["time"])
 
+    def list_entries(self, snapshot: str, *words: str, hear: Callable[[dict[str, Any]], None]) -> None:
+        """Give `hear` each entry that `restic ls` prints. A folder comes before its entries."""
+
+        def take(message: dict[str, Any]) -> None:
+            if message.get("struct_type", message.get("message_type")) == "node":
+                hear(message)
+
+        self.run("restore", "--no-lock", "ls", "--json", snapshot, *words, hear=take)
+
     def require_owner(self, pair: str) -> None:
         """Fails if the repository has a backup with another mark."""
         others = [one for one in self.snapshots() if one.get("pair", pair) != pair]
@@ -114,17 +139,20 @@ class Restic:
 
 
 class Complaints:
-    """The first and the last lines of restic that are no results."""
+    """The first and the last lines of restic that are no results. `tolerated`: the reason by path, for the errors of
+    single files that `tolerates` accepts."""
 
-    def __init__(self) -> None:
+    def __init__(self, tolerates: Callable[[str, str], bool] = lambda *_: False) -> None:
+        self.tolerates, self.has_failed_file = tolerates, False
+        self.tolerated: dict[str, str] = {}
         self.first: list[str] = []
         self.last: deque[str] = deque(maxlen=12)
-        self.retries = 0
+        self.retries = self.lines = 0
 
     def take(self, line: str) -> Any:
         """Return the result in a line of restic's output. If the line has no result, keep it as a complaint and return
         None."""
-        message = None
+        message, ignored = None, IGNORED_ERROR.match(line)
         with suppress(ValueError):
             message = json.loads(line) if line.startswith(("{", "[")) else None
         if isinstance(message, dict) and message.get("message_type") in ("error", "exit_error"):
@@ -132,12 +160,32 @@ class Complaints:
             words = error.get("message", error) if isinstance(error, dict) else error  # 0.14 prints any value of Go
             if isinstance(words, dict) and isinstance(words.get("Err"), int):
                 words = f"{words.get('Op', '')}: {os.strerror(words['Err'])}"
+            is_estimate = message.get("during") == "scan"  # the backup itself reports what it cannot read
+            if is_estimate or (message.get("item") and self._tolerate(message["item"], str(words or ""))):
+                return None
             line, message = f"{message.get('item', '')} {words}", None
+        elif ignored and self._tolerate(*ignored.groups()):
+            return None
         for part in line.splitlines() if message is None else ():
             if part.strip() and not PROGRESS_LINE.match(part) and not STACK_LINE.match(part):
                 self.retries += "retrying after" in part
-                (self.first if len(self.first) < 4 else self.last).append(part.strip()[:400])
+                self.lines += 1
+                (self.first if len(self.first) < 4 else self.last).append(shorten(part.strip(), 400))
         return message
+
+    def _tolerate(self, path: str, words: str) -> bool:
+        why = words.rpartition(": ")[2].strip().lower()
+        if not self.tolerates(path, why):
+            self.has_failed_file = True
+            return False
+        if len(self.tolerated) < MOST_TOLERATED:
+            self.tolerated[path] = why
+        return True
+
+    def has_only_tolerated(self, code: int) -> bool:
+        """Whether restic has come to its end, and has this exit code only because of the tolerated errors."""
+        has_ended = code == SOME_FILES_UNREAD or (code == 1 and re.search(r"There were \d+ errors$", self.text))
+        return bool(has_ended and self.tolerated and not self.has_failed_file)
 
     @property
     def text(self) -> str:
@@ -147,6 +195,26 @@ class Complaints:
     def retries_for(self, sign: str) -> bool:
         """Whether a kept line says that restic retries after an error that matches `sign`."""
         return any("retrying after" in one and re.search(sign, one, re.I) for one in (*self.first, *self.last))
+
+
+def ask_ssh(environment: dict[str, str]) -> str:
+    """Return why ssh gets no SFTP session, in its own words; "" if it gets one. restic often ends before it has passed
+    these words on."""
+    place = environment["RESTIC_REPOSITORY"]
+    if place.startswith("sftp://"):
+        url = urlsplit(place)
+        login = [*(["-p", str(url.port)] if url.port else []), *(["-l", unquote(url.username)] if url.username else [])]
+        host = url.hostname or ""
+    else:
+        login, host = [], place.split(":")[1]
+    argv = ["ssh", "-oBatchMode=yes", f"-oConnectTimeout={SSH_SECONDS}", *login, "-s", "--", host, "sftp"]
+    try:
+        done = subprocess.run(
+            argv, input=b"", capture_output=True, env=environment, timeout=2 * SSH_SECONDS, check=False
+        )
+    except subprocess.TimeoutExpired:
+        return f"ssh: no answer within {2 * SSH_SECONDS} s"
+    return done.stderr.decode(errors="replace") if done.returncode else ""
 
 
 def is_on_mounted_disk(folder: Path) -> bool:

@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+import json
 import os
 import sys
-import threading
 import time
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
 
-from orchestrator.abilities.backup.on_node.failure import describe_failure
+from orchestrator.abilities.backup.on_node.failure import describe_failure, shorten
+from orchestrator.abilities.backup.on_node.fetch import (
+    FIRST_RESTIC_THAT_GOES_ON,
+    Batch,
+    FolderBatches,
+    fetch_batches,
+    limit_memory,
+)
 from orchestrator.abilities.backup.on_node.files import (
     CTDB_DATABASES,
     DATABASES,
     IDENTITY_FILES,
+    NOT_RESTORED_FILE,
     RESTORED_FILE,
     RESTORING_FILE,
     own_entries,
@@ -24,7 +31,6 @@ from orchestrator.abilities.backup.on_node.files import (
     run_tool,
     server_folder,
     set_rights,
-    used_bytes,
 )
 from orchestrator.abilities.backup.on_node.job import Job
 from orchestrator.abilities.backup.on_node.mounts import without_flushes
@@ -60,10 +66,13 @@ class Restore(Job):
         """Mark the file systems, restore the users and the files, and note which backup was restored. `folders`: the
         server's folder on each file system. `first`: the one for the users."""
         backup, mounts, version = self.request["backup"], self.request["mounts"], self.restic.version()
+        goes_on = any(read_word(folder / RESTORING_FILE) for folder in folders)
+        limit_memory(self.restic, backup)
         for folder in folders:
             remove(folder / RESTORED_FILE)
+            remove(folder / NOT_RESTORED_FILE)
             marked = read_word(folder / RESTORING_FILE)
-            if marked and (marked != backup["time"] or version < (0, 17)):  # that restic cannot go on
+            if marked and (marked != backup["time"] or version < FIRST_RESTIC_THAT_GOES_ON):
                 for entry in own_entries(folder.parent):
                     if entry.name != "lost+found":
                         remove(entry)
@@ -72,7 +81,7 @@ class Restore(Job):
         self._restore_identity(first)
         try:
             for name in backup["ids"]:
-                self._restore_files(name, version, done)
+                self._restore_files(name, done, goes_on=goes_on)
                 done += backup["bytes"][name]
         finally:  # the owner may choose to serve what a damaged backup has given
             for name in manifest["tops"].keys() & mounts.keys():
@@ -81,31 +90,31 @@ class Restore(Job):
         for folder in folders:
             replace_file(folder / RESTORED_FILE, backup["time"].encode())
 
-    def _restore_files(self, name: str, version: tuple[int, ...], before: int) -> None:
-        backup, mount = self.request["backup"], Path(self.request["mounts"][name])
+    def _restore_files(self, name: str, before: int, *, goes_on: bool) -> None:
+        backup, mount = self.request["backup"], self.request["mounts"][name]
         own, total = backup["bytes"][name], sum(backup["bytes"].values())
-        words = ["restore", backup["ids"][name], "--target", str(mount), *["--sparse"] * (version >= (0, 15))]
         self.show("restore", before, total)
+        batches = self._batches(name)
+        batches.append(Batch((), max(own - sum(one.size for one in batches), 0)))
 
-        def hear(message: dict[str, Any]) -> None:
-            self.show("restore", before + int(own * message.get("percent_done", 1)), total)
+        def show(done: int) -> None:
+            self.show("restore", before + min(done, own), total)
 
-        if version >= (0, 16):
-            self.restic.run("restore", "--no-lock", "--json", *words, hear=hear)
-            return
-        ended, empty = threading.Event(), used_bytes(mount)
+        left_out = fetch_batches(self.restic, backup["ids"][name], batches, mount, show, verifies=goes_on)
+        if left_out:
+            paths = [shorten(path, 160) for path in sorted(left_out)[:3]]
+            replace_file(server_folder(mount) / NOT_RESTORED_FILE, json.dumps(paths).encode())
 
-        def measure() -> None:  # this restic reports no progress
-            while not ended.wait(2):
-                self.show("restore", before + min(max(used_bytes(mount) - empty, 0), own), total)
-
-        measuring = threading.Thread(target=measure)
-        measuring.start()
-        try:
-            self.restic.run("restore", "--no-lock", *words)
-        finally:
-            ended.set()
-            measuring.join()
+    def _batches(self, name: str) -> list[Batch]:
+        """Return none if an old restic would fetch everything again in the last pass. Also return none if the hard links
+        might not fit, because only the last pass joins those that are in different batches."""
+        backup, room = self.request["backup"], os.statvfs(self.request["mounts"][name])
+        found = FolderBatches(backup["files"])
+        if backup["files"] <= found.limit or self.restic.version() < FIRST_RESTIC_THAT_GOES_ON:
+            return []
+        self.restic.list_entries(backup["ids"][name], hear=found.add)
+        fits = found.listed_bytes <= max(backup["bytes"][name], 0.8 * room.f_blocks * room.f_frsize)
+        return found.finish() if fits else []
 
     def _restore_identity(self, folder: Path) -> None:
         source, number = self.settings / "identity", self.request["ctdb_number"]

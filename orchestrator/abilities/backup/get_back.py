@@ -1,0 +1,230 @@
+"""The job that restores a file or folder from a backup, while clients work. The node's part is `on_node/file_job.py`."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from datetime import datetime
+from typing import Any
+
+import anyio
+from attrs import evolve, frozen
+
+from orchestrator.abilities.backup.nodes import FILE_JOB_DIR, BackupNodes, NodeFailedError, nodes_with
+from orchestrator.abilities.backup.restore import follow_job
+from orchestrator.abilities.versions.files import guard_settings
+from orchestrator.abilities.versions.paths import PathInMount, format_time, parse_time
+from orchestrator.abilities.versions.reports import read_reports
+from orchestrator.abilities.versions.settings import GuardSettings
+from orchestrator.abilities.versions.take import take_version
+from orchestrator.config import Config
+from orchestrator.config.share import HIDDEN_FOLDERS
+from orchestrator.config.validate_versions import served_folders
+from orchestrator.errors import ConfigError, RefusedError, StepFailedError, failure
+from orchestrator.node.look_at_all import look_at_all_nodes
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.run.job import JobSite, RowWork, running_job
+from orchestrator.text.sanitize import sanitize_text
+from states.abilities.backup.record import JobOnNode
+from states.abilities.backup.restore import refuse_files_without_room
+from states.abilities.backup.table import FILE_RESTORE, FileRestoreState
+from states.abilities.versions.take import refuse_restore_without_room
+from states.model.facts import ClusterFacts
+from states.model.job import JobKind
+
+WORK = "the restore"
+SEARCH_SECONDS = 86400.0
+STOP_SECONDS = 60
+SHOWN_SIMILAR = 5
+Changes = dict[str, Any]
+"""`counts`, `listed` and `written_bytes`, as the node has sent them."""
+
+
+def shown_path(path: str) -> str:
+    """A client's path as text for a terminal."""
+    return sanitize_text(path or ".") if path.isprintable() else ascii(path)
+
+
+def seconds_of(time: str) -> float:
+    """The time of a backup, in seconds since the epoch."""
+    return datetime.fromisoformat(time).timestamp()
+
+
+def backups_up_to(backups: Sequence[dict[str, Any]], text: str) -> list[dict[str, Any]]:
+    """Return the backups up to the end of a local day, minute or second, or up to a time as `backups list` prints it.
+    Raises ConfigError."""
+    if text.endswith("Z"):
+        last = parse_time(text.removesuffix("Z"))[1].isoformat()
+        return [one for one in backups if one["time"] <= f"{last}Z"]
+    last = parse_time(text)[1].isoformat(" ")
+    return [one for one in backups if format_time(seconds_of(one["time"])) <= last]
+
+
+def typed_path(config: Config, mount: str, path: str) -> str:
+    """Return a path below a mount as a person would type it. A path that no share or export has gets the mount's."""
+    names, found = path.split("/"), []
+    for share, served in served_folders(config).items():
+        top = [name for name in served.path.split("/") if name not in ("", ".")]
+        if (served.service or served.filesystem) == mount and names[: len(top)] == top:
+            found.append("/".join((share, *names[len(top) :])))
+    return min(found, key=lambda one: one.count("/"), default=f"{config.mounts.get(mount, mount)}/{path}")
+
+
+async def find_in_backups(nodes: BackupNodes, node: str, text: str) -> dict[str, Any]:
+    """Return what `on_node.lookup.find_names` finds. Raises NodeFailedError."""
+    backups = list((await nodes.list_backups(node)).values())
+    found: dict[str, Any] = await nodes.call(
+        node, "the search", "find_names", about_files=True, limit=SEARCH_SECONDS, text=text, backups=backups
+    )
+    return found
+
+
+def _serving_node(config: Config, facts: ClusterFacts, mount: str) -> str:
+    if found := nodes_with(config, facts, f"mount {mount}"):
+        return found[0]
+    silent = [f"{node.name} cannot be asked" for node in facts.nodes if not node.reachable]
+    seen = ", and ".join((f"no node that answers has mounted {config.mounts[mount]}", *silent))
+    raise failure("The files cannot be reached", seen, "orchestrate status")
+
+
+@frozen
+class FileRestorePlan:
+    """What a restore would change. `job`: what the node needs to carry it out. `versions`: None if no version can keep
+    what is overwritten."""
+
+    source: PathInMount
+    target: PathInMount
+    job: dict[str, Any]
+    changes: Changes
+    free_bytes: int
+    versions: GuardSettings | None
+
+    @property
+    def time(self) -> str:
+        """Of the backup, in UTC."""
+        return str(self.job["backup"]["time"])
+
+    @property
+    def overwrites(self) -> bool:
+        """Whether a file or the rights of a folder may be overwritten."""
+        return any(kind in self.changes["counts"] for kind in ("changed", "unsure"))
+
+    @property
+    def count(self) -> int:
+        """How many files and folders are fetched."""
+        return sum(self.changes["counts"].get(kind, 0) for kind in ("new", "changed", "unsure"))
+
+    @property
+    def arguments(self) -> tuple[str, ...]:
+        """The words with which the command finishes this restore."""
+        source, target = (place.as_typed("/".join(place.names)) for place in (self.source, self.target))
+        return source, "--at", self.time, *(("--to", target) if self.job["is_copy"] else ())
+
+    async def require_room(self, remote: NodeScriptRunner) -> None:
+        """Raise RefusedError if the file system or a pool of the versions lacks the room."""
+        needed, config = self.changes["written_bytes"], remote.config
+        refused = refuse_files_without_room(needed, self.free_bytes)
+        if refused is None and self.versions is not None:
+            answers = await read_reports(config, remote.transport, config.storage_nodes)
+            reports = [answer.report for answer in answers.values() if answer.report is not None]
+            refused = refuse_restore_without_room(reports, needed, destroys=self.overwrites)
+            refused = refused and evolve(refused, remedy="restore a smaller part, or first delete old versions")
+        if refused is not None:
+            raise RefusedError(refused)
+
+    async def carry_out(self, site: JobSite, show: Callable[[int, int], None]) -> Changes:
+        """Restore the files, and return what was changed. `show` gets the bytes that are fetched, and all of them. Raises
+        RefusedError, LeaseHeldError and StepFailedError."""
+        config, mount, done = site.remote.config, self.source.mount, Changes()
+        facts, nodes = await look_at_all_nodes(site.remote), BackupNodes(site.remote.transport, config.backup)
+        node = _serving_node(config, facts, mount)
+
+        async def keep_present() -> None:
+            if self.versions is not None and (taken := await take_version(site, self.versions, facts)):
+                site.watch.show_message(f"The files as they are now stay in the version of {format_time(taken.at)}.")
+
+        def show_everywhere(job: JobOnNode) -> None:
+            if job.total:
+                show(job.done, job.total)
+                running.show_percent(100 * job.done / job.total)
+
+        async def fetch_and_place() -> None:
+            running.leaves_work = True
+            place = {"mount": config.mounts[mount], "hidden": HIDDEN_FOLDERS, "overwrites": self.overwrites}
+            state = await nodes.start_job(node, "file-restore", about_files=True, **self.job, **place)
+            await running.works_as(state["pid"])
+            done.update(_as_typed(self.target, await _await_result(nodes, node, show_everywhere)))
+
+        works = {"keep_overwritten": RowWork(node, keep_present), "fetch_and_place": RowWork(node, fetch_and_place)}
+        state = FileRestoreState.WOULD_OVERWRITE if self.overwrites and self.versions else FileRestoreState.READY
+        job = site.new_job(JobKind.BACKUP_RESTORE, node, arguments=self.arguments)
+        resource = (config.service.get(mount) or config.filesystem[mount]).resource
+        async with running_job(site, job, facts, resource) as running:
+            await running.follow(FILE_RESTORE, state, None, works)
+        return done
+
+
+async def _await_result(nodes: BackupNodes, node: str, show: Callable[[JobOnNode], None]) -> Changes:
+    try:
+        failed = await follow_job(nodes, node, show, about_files=True)
+    except (anyio.get_cancelled_exc_class(), KeyboardInterrupt):
+        with (
+            anyio.move_on_after(STOP_SECONDS, shield=True),
+            suppress(NodeFailedError),
+        ):  # `status` shows a job that stays
+            await nodes.call(node, "the stop", "stop_job", job_folder=FILE_JOB_DIR)
+        raise
+    if failed is not None and failed.failure is not None:
+        raise NodeFailedError(WORK, failed.failure)
+    result: Changes | None = await nodes.call(node, WORK, "restore_result", about_files=True)
+    if result is None:
+        raise StepFailedError(f"The restore on {node} was interrupted.\n  next: type the same again")
+    return result
+
+
+def _as_typed(target: PathInMount, changes: Changes) -> Changes:
+    return changes | {"listed": [(kind, target.as_typed(path), why) for kind, path, why in changes["listed"]]}
+
+
+async def plan_file_restore(
+    remote: NodeScriptRunner, source: PathInMount, to: PathInMount | None, time: str | None
+) -> FileRestorePlan:
+    """Compare a path with the last backup up to `time`, or else with the last one that has the path. Raises ConfigError
+    and StepFailedError."""
+    config, mount = remote.config, source.mount
+    nodes = BackupNodes(remote.transport, config.backup)
+    node = _serving_node(config, await look_at_all_nodes(remote), mount)
+    backups = [one for one in (await nodes.list_backups(node)).values() if mount in one["ids"]]
+    if not (backups := backups if time is None else backups_up_to(backups, time)[-1:]):
+        when = f" of {time} or before" if time else ""
+        raise ConfigError(f"there is no backup{when}.\n  To list them: orchestrate backups list")
+    question = {"typed": source.names, "to": to and to.names, "must_be_gone": time is None and to is None}
+    place = {"mount_name": mount, "mount": config.mounts[mount], "hidden": HIDDEN_FOLDERS}
+    found = await nodes.call(
+        node, WORK, "plan_restore", about_files=True, limit=SEARCH_SECONDS, backups=backups, **question, **place
+    )
+    if found["outcome"] != "planned":
+        raise ConfigError(_why_not_planned(found, source, to or source, backups[0]["time"] if time else None))
+    versions = guard_settings(config)
+    has_versions = versions is not None and any(one.name == mount for one in versions.mounts)
+    changes = _as_typed(to or source, found["changes"])
+    return FileRestorePlan(
+        source, to or source, found["job"], changes, found["free_bytes"], versions if has_versions else None
+    )
+
+
+def _why_not_planned(found: dict[str, Any], source: PathInMount, target: PathInMount, time: str | None) -> str:
+    typed = shown_path(source.as_typed("/".join(source.names)))
+    if found["outcome"] == "blocked":
+        return f"{shown_path(target.as_typed(found['path']))}: {found['why']}"
+    if found["outcome"] == "exists":
+        return (
+            f"{typed} still exists, so name the backup that you want with --at TIME.\n"
+            "  To list the backups: orchestrate backups list"
+        )
+    lacks = f"the backup of {format_time(seconds_of(time))} lacks" if time else "no backup has"
+    paths = [path for path in found["similar"] if path.count("/") >= source.share_depth][:SHOWN_SIMILAR]
+    similar = [f"  {shlex.quote(shown_path(source.as_typed(path)))}" for path in paths]
+    search = f"To search all folders: orchestrate backups find {shlex.quote(shown_path(source.names[-1]))}"
+    return "\n  ".join((f"{lacks} {typed}.", *["These names are similar:"] * bool(similar), *similar, search))
