@@ -128,7 +128,8 @@ class FileRestorePlan:
         if refused is None and self.versions is not None:
             answers = await read_reports(config, remote.transport, config.storage_nodes)
             reports = [answer.report for answer in answers.values() if answer.report is not None]
-            refused = refuse_restore_without_room(reports, needed, destroys=self.overwrites)
+            now = self.job["planned_at"] // 10**9  # it reads no version, so each one can give way
+            refused = refuse_restore_without_room(reports, needed, now, destroys=self.overwrites)
             refused = refused and evolve(refused, remedy="restore a smaller part, or first delete old versions")
         if refused is not None:
             raise RefusedError(refused)

@@ -12,12 +12,12 @@ from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestr
 from states.model.resync_estimate import format_time_left
 from states.model.size_format import format_size
 
-BACKUP_FAILED = ProblemKind("backup-failed", Severity.WARNING)
+BACKUP_FAILED = ProblemKind("backup-failed", Severity.WARNING, is_private=True)
 BACKUP_OLD = ProblemKind("backup-old", Severity.WARNING)
-BACKUP_LACKS_FILES = ProblemKind("backup-lacks-files", Severity.WARNING)
-TRIAL_FAILED = ProblemKind("trial-restore-failed", Severity.WARNING)
+BACKUP_LACKS_FILES = ProblemKind("backup-lacks-files", Severity.WARNING, is_private=True)
+TRIAL_FAILED = ProblemKind("trial-restore-failed", Severity.WARNING, is_private=True)
 TRIAL_OLD = ProblemKind("trial-restore-old", Severity.WARNING)
-RESTORE_UNFINISHED = ProblemKind("restore-unfinished", Severity.CRITICAL, comes_first=True)
+RESTORE_UNFINISHED = ProblemKind("restore-unfinished", Severity.CRITICAL, comes_first=True, is_private=True)
 ALARM_KINDS = (BACKUP_FAILED, BACKUP_OLD, BACKUP_LACKS_FILES, TRIAL_FAILED, TRIAL_OLD, RESTORE_UNFINISHED)
 SUBJECT = "backup"
 BACK_UP_NOW = orchestrate_command("backups", "now")
