@@ -20,10 +20,9 @@ from orchestrator.abilities.backup.get_back import (
     plan_file_restore,
     seconds_of,
     shown_path,
-    typed_path,
 )
 from orchestrator.abilities.backup.nodes import BackupNodes, require_backup_section
-from orchestrator.abilities.versions.paths import format_time, parse_path
+from orchestrator.abilities.versions.paths import as_typed, format_time, parse_path
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.account_commands import align_columns
 from orchestrator.cli.busy_notice import run_with_busy_notice
@@ -70,7 +69,7 @@ def find_files(obj: dict[str, Path | None], text: str, as_json: bool) -> int:
 
     answer = anyio.run(run_with_busy_notice, "searching the backups", search)
     found = [
-        {"path": typed_path(config, one["mount"], one["path"]), "is_folder": one["is_folder"], "backup": one["time"]}
+        {"path": as_typed(config, "{mount}/{path}".format(**one)), "is_folder": one["is_folder"], "backup": one["time"]}
         for one in answer["found"]
     ]
     if as_json:

@@ -56,7 +56,7 @@ def restore(office, path, *words, code=0):
 def test_a_deleted_folder_comes_back_with_its_parents_and_rights(office):
     before = [line for line in office.files() if "Tender f" not in line]
     office.first.run("rm -r /srv/files/all/clients", check=True)
-    assert restore(office, TENDER.upper(), "--yes") == {
+    assert restore(office, r"\\NAS\described\CLIENTS\tender [final]", "--yes") == {
         "new": ["clients", "Tender [final]", "Gr\ufffd\ufffde", "Offer.odt", "plans", "one"]
     }
     assert office.files() == before

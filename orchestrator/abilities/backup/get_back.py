@@ -20,7 +20,6 @@ from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.abilities.versions.take import take_version
 from orchestrator.config import Config
 from orchestrator.config.share import HIDDEN_FOLDERS
-from orchestrator.config.validate_versions import served_folders
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError, failure
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -59,16 +58,6 @@ def backups_up_to(backups: Sequence[dict[str, Any]], text: str) -> list[dict[str
         return [one for one in backups if one["time"] <= f"{last}Z"]
     last = parse_time(text)[1].isoformat(" ")
     return [one for one in backups if format_time(seconds_of(one["time"])) <= last]
-
-
-def typed_path(config: Config, mount: str, path: str) -> str:
-    """Return a path below a mount as a person would type it. A path that no share or export has gets the mount's."""
-    names, found = path.split("/"), []
-    for share, served in served_folders(config).items():
-        top = [name for name in served.path.split("/") if name not in ("", ".")]
-        if (served.service or served.filesystem) == mount and names[: len(top)] == top:
-            found.append("/".join((share, *names[len(top) :])))
-    return min(found, key=lambda one: one.count("/"), default=f"{config.mounts.get(mount, mount)}/{path}")
 
 
 async def find_in_backups(nodes: BackupNodes, node: str, text: str) -> dict[str, Any]:
