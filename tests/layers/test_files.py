@@ -275,6 +275,9 @@ def test_a_line_of_fstab_stays_the_user_s(tmp_path: Path, last: str) -> None:
         (SCRIPT, "blkid() { echo abcd-ef; }", "in_fstab vg lv /srv/data acl", "in_fstab vg lv /srv/data acl")
     )
     subprocess.run(["sh", "-c", script.replace("/etc/fstab", str(fstab))], check=True)
-    ours = "UUID=abcd-ef /srv/data gfs2 noauto,_netdev,acl 0 0"
+    ours = "UUID=abcd-ef /srv/data gfs2 noauto,X-fstrim.notrim,_netdev,acl 0 0"
     assert fstab.read_text().splitlines() == ["# mine", *last.splitlines(), ours]
     assert fstab.stat().st_mode & 0o777 == 0o600
+    fstab.write_text(ours.replace("X-fstrim.notrim,", "") + "\n")  # as release 0.4 has written it
+    subprocess.run(["sh", "-c", script.replace("/etc/fstab", str(fstab))], check=True)
+    assert fstab.read_text() == f"{ours}\n"
