@@ -9,6 +9,7 @@ from pathlib import Path
 
 from fixtures.clients import office_files
 from fixtures.lab.layout import CLIENT
+from orchestrator.abilities.versions.paths import format_time
 from tests.lab.cluster import N1, N2
 from tests.lab.office import until
 from tests.lab.versions_support import alarms, run_well, serving, take
@@ -16,6 +17,12 @@ from tests.lab.working_day_support import type_and_succeed
 
 PROGRAM = Path(office_files.__file__).read_text()
 DOCUMENTS = "/srv/files/files/documents"
+HOLD = """
+import fcntl, signal, sys
+file = open(sys.argv[1], "r+")
+fcntl.lockf(file, fcntl.LOCK_EX)
+signal.pause()
+"""
 
 
 def office_work(pair, machine, *words):
@@ -74,3 +81,20 @@ def attack_and_restore(pair, how, *, then=lambda: None):
 
 def assert_no_node_has_lost_its_disk(pair):
     assert [pair.sh(node, "grep -c ds:UpToDate/UpToDate /proc/drbd") for node in (N1, N2)] == ["1\n", "1\n"]
+
+
+def mapped_mib(pair):
+    """What the volume takes of the first node's pool."""
+    return int(pair.sh(N1, "dmsetup status pair-r0 | cut -d ' ' -f 4")) >> 11
+
+
+def assert_open_file_is_named_and_not_restored(pair):
+    """anna then goes on holding budget.xlsx, in the client's unit `hold`."""
+    pair.lab.run(CLIENT, "echo first >/mnt/budget.xlsx", check=True)
+    at = take(pair)
+    mount = "mount --mkdir -t cifs -o user=anna,password=her-word,nolease,nosharesock //10.99.0.50/files /held"
+    pair.lab.run(CLIENT, f"{mount} && echo second >/held/budget.xlsx && cat >/run/hold.py", stdin=HOLD, check=True)
+    pair.lab.run(CLIENT, "systemd-run --collect --unit hold python3 /run/hold.py /held/budget.xlsx", check=True)
+    until(lambda: "locked" in run_well(pair, "clients", "files/budget.xlsx"), "the lock is listed")
+    said = pair.run("versions", "restore", "files/budget.xlsx", "--at", format_time(at), "--yes")
+    assert (said.code, "anna at 10.99.0.40 has it open" in said.out) == (4, True), said

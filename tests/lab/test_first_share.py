@@ -1,11 +1,21 @@
-"""The README's way on two blank servers: `init`, `up`, `user add`, a client that writes, a version, and a power cut."""
+"""The README's way on two blank servers: `init`, `up`, `user add`, a client that writes, a version, ransomware, and a
+power cut."""
 
 import json
 
 import pytest
 
+from fixtures.lab.layout import CLIENT
 from tests.lab.cluster import N1, N2
 from tests.lab.office import Writer
+from tests.lab.ransomware_support import (
+    DOCUMENTS,
+    add_bob,
+    assert_open_file_is_named_and_not_restored,
+    attack_and_restore,
+    mapped_mib,
+    office_work,
+)
 from tests.lab.tutorial_support import blank_office, steps, type_step, until_status_says
 from tests.lab.versions_support import assert_user_gets_both_back, overwrite_and_delete_after_a_version
 from tests.lab.working_day_support import assert_few_flushes, type_and_succeed
@@ -23,6 +33,13 @@ def test_init_up_and_user_add_make_a_share_that_outlasts_a_power_cut(tmp_path, m
         flush_seconds = [disk["flush_seconds"] / disk["flushes"] for disk in mount["small"]["disks"]]
         assert [seconds > 0.0015 for seconds in flush_seconds] == [True, True], "the office's disks take 2 ms at least"
         assert_few_flushes(pair, per_small_file=22, per_mib=12)
+        add_bob(pair)
+        office_work(pair, N1, "documents", DOCUMENTS, "240")
+        pair.lab.run(CLIENT, "dd if=/dev/urandom of=/mnt/scratch bs=4M count=10 && rm /mnt/scratch", check=True)
+        before = mapped_mib(pair)
+        assert attack_and_restore(pair, "replace") <= 200
+        assert mapped_mib(pair) < before - 20, "no version keeps the deleted file"
+        assert_open_file_is_named_and_not_restored(pair)
         writer = Writer(pair, "/mnt")
         writer.start()
         version = overwrite_and_delete_after_a_version(pair)

@@ -18,8 +18,10 @@ from tests.lab.ransomware_support import (
     DOCUMENTS,
     add_bob,
     assert_no_node_has_lost_its_disk,
+    assert_open_file_is_named_and_not_restored,
     attack_and_restore,
     incidents,
+    mapped_mib,
     mount_as_bob,
     office_work,
 )
@@ -30,12 +32,6 @@ from tests.lab.working_day_support import type_and_succeed
 pytestmark = [pytest.mark.long, pytest.mark.timeout(5400)]
 HOWS = ("overwrite", "replace", "beginning")
 ALERTS = '\n[supervise.alerts]\ncommand = ["sh", "-c", "cat >>/root/alerts; echo >>/root/alerts"]\n'
-HOLD = """
-import fcntl, signal, sys
-file = open(sys.argv[1], "r+")
-fcntl.lockf(file, fcntl.LOCK_EX)
-signal.pause()
-"""
 
 
 def equip(pair, vault):
@@ -119,14 +115,7 @@ def test_the_audit_tells_who_deleted_a_folder_and_its_command_brings_it_back(pai
 
 
 def test_an_open_file_is_not_restored_and_a_vanished_client_loses_its_lock(pair):
-    pair.lab.run(CLIENT, "echo first >/mnt/budget.xlsx", check=True)
-    at = take(pair)
-    mount = "mount --mkdir -t cifs -o user=anna,password=her-word,nolease,nosharesock //10.99.0.50/files /held"
-    pair.lab.run(CLIENT, f"{mount} && echo second >/held/budget.xlsx && cat >/run/hold.py", stdin=HOLD, check=True)
-    pair.lab.run(CLIENT, "systemd-run --collect --unit hold python3 /run/hold.py /held/budget.xlsx", check=True)
-    until(lambda: "locked" in run_well(pair, "clients", "files/budget.xlsx"), "the lock is listed")
-    said = pair.run("versions", "restore", "files/budget.xlsx", "--at", format_time(at), "--yes")
-    assert (said.code, "anna at 10.99.0.40 has it open" in said.out) == (4, True), said
+    assert_open_file_is_named_and_not_restored(pair)
     node, write = serving(pair), "smbclient //10.99.0.50/files -U bob%his-word -c 'put /etc/hostname budget.xlsx'"
     assert "NT_STATUS" in pair.sh(node, write)
     pair.lab.cut(CLIENT, "mgmt")
@@ -141,14 +130,13 @@ def test_an_open_file_is_not_restored_and_a_vanished_client_loses_its_lock(pair)
 
 
 def test_a_deleted_file_leaves_nothing_in_the_next_version(pair):
-    mapped = "dmsetup status pair-r0 | cut -d ' ' -f 4"
     take(pair)
-    before = int(pair.sh(N1, mapped))
+    before = mapped_mib(pair)
     pair.lab.run(
         CLIENT, "dd if=/dev/urandom of=/mnt/scratch bs=4M count=25 && rm /mnt/scratch", check=True, timeout=900
     )
     take(pair)
-    print(f"of 100 MiB, the version keeps {(kept := (int(pair.sh(N1, mapped)) - before) >> 11)} MiB")
+    print(f"of 100 MiB, the version keeps {(kept := mapped_mib(pair) - before)} MiB")
     assert kept < 25
 
 
