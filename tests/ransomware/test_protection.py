@@ -11,9 +11,10 @@ import pytest
 from attrs import evolve
 
 from orchestrator.abilities.ransomware import places, protection, version_check
+from orchestrator.abilities.ransomware.compare import damage_up_to_alarm
 from orchestrator.abilities.ransomware.protection import Protection
 from orchestrator.abilities.ransomware.records import delivery_script, read_incidents
-from orchestrator.abilities.ransomware.version_check import VersionCheck, damage_up_to_alarm
+from orchestrator.abilities.ransomware.version_check import VersionCheck
 from orchestrator.abilities.versions.background import Job
 from orchestrator.abilities.versions.places import version_folder
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount

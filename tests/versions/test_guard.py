@@ -13,8 +13,9 @@ import pytest
 from attrs import evolve
 
 from orchestrator.abilities.versions import guard, on_node, places, take, writers
+from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
-from orchestrator.abilities.versions.store import NodeError, ThinVolume, VersionStore
+from orchestrator.abilities.versions.store import ThinVolume, VersionStore
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
 from states.abilities.versions.room import DAY_SECONDS as DAY

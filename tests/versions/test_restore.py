@@ -17,14 +17,14 @@ import anyio
 import pytest
 from click.testing import CliRunner
 
-from orchestrator.abilities.versions import guard, on_node, places, spelling
+from orchestrator.abilities.versions import guard, on_node, places, restoring, spelling
 from orchestrator.abilities.versions import pair as versioned_pair
 from orchestrator.abilities.versions import restore as restore_job
+from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.files import guard_settings
 from orchestrator.abilities.versions.pair import VersionedPair
 from orchestrator.abilities.versions.paths import format_time, version_at
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
-from orchestrator.abilities.versions.store import NodeError
 from orchestrator.cli import versions as cli
 from orchestrator.errors import ConfigError, StepFailedError
 from states.abilities.versions.problems import GuardReport, NamedPool
@@ -84,8 +84,9 @@ def office(tmp_path, monkeypatch):
     monkeypatch.setattr(on_node, "PoolWatch", Mock())
     monkeypatch.setattr(on_node, "FileHolders", lambda _: Mock(holder_of=lambda path: found.held.get(path, "")))
     use_records_in(tmp_path, monkeypatch)
-    for name in ("run", "resource", "sys"):  # `sync`, and the limits of this process
-        monkeypatch.setattr(on_node, name, Mock() if name == "run" else Mock(getrlimit=lambda _: (0, 0)))
+    monkeypatch.setattr(on_node, "run", Mock())  # `sync`
+    for name in ("resource", "sys"):  # the limits of this process
+        monkeypatch.setattr(restoring, name, Mock(getrlimit=lambda _: (0, 0)))
     monkeypatch.setattr(cli, "read_config", lambda _: config)
     monkeypatch.setattr(cli, "open_pair", open_pair)
     monkeypatch.setattr(cli, "carry_out_job", lambda _, __, job, **___: anyio.run(job, site_of(config, None)))

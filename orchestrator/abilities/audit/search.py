@@ -32,7 +32,9 @@ async def search_logs(transport: Transport, nodes: Sequence[str], search: Search
 
     async def ask(node: str) -> None:
         try:
-            answer = await run_on_node(transport, node, "search its log", "audit", most=most + 1, **asdict(search))
+            answer = await run_on_node(
+                transport, node, "search its log", "audit.search", most=most + 1, **asdict(search)
+            )
         except StepFailedError as error:
             failures[node] = error
             return

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from orchestrator.abilities.ransomware.samples import GONE, Damage, NewFiles, read_sample
 from orchestrator.config.share import HIDDEN_FOLDERS
-from states.abilities.ransomware.damage import is_in_backup_bundle, weigh_damage
+from states.abilities.ransomware.damage import ALARM_WEIGHT, is_in_backup_bundle, weigh_damage
 from states.abilities.versions.room import DAY_SECONDS
 
 Listing = dict[str, os.stat_result]
@@ -89,3 +89,16 @@ def _damage_in_folder(old_folder: Path, new_folder: Path, old: Listing, new: Lis
         else:
             weight = weigh_damage(name, before, name, after) if before and after else 0
             yield Damage(name, name, weight) if weight else None
+
+
+def damage_up_to_alarm(
+    tops: dict[str, tuple[Path, Path]], since: int, deadline: float | None = None
+) -> list[tuple[str, float]]:
+    """Return damaged paths with their weights, but no more than an alarm needs. `tops`: old and new, by mount."""
+    found, weight = list[tuple[str, float]](), 0.0
+    for name, (old, new) in tops.items():
+        for damage in find_damage(old, new, since, deadline):
+            found.append((f"{name}/{damage.path}", damage.weight))
+            if (weight := weight + damage.weight) >= ALARM_WEIGHT:
+                return found
+    return found

@@ -8,7 +8,7 @@ import anyio
 from attrs import evolve
 
 from orchestrator.abilities.ransomware import places
-from orchestrator.abilities.ransomware.records import delivery_script
+from orchestrator.abilities.ransomware.records import delivery_script, parse_incidents
 from orchestrator.abilities.versions.copy_back import FAILED
 from orchestrator.abilities.versions.node_commands import run_on_node
 from orchestrator.abilities.versions.pair import VersionedPair, look_at_versions
@@ -25,7 +25,11 @@ from states.abilities.versions.table import RESTORE, RestoreState
 from states.machines.requests import DECIDE_ON_DAMAGE
 from states.model.job import JobKind
 
-DELIVER = f"""deliver() {{ # returns when the guard has applied what comes on stdin
+SCRIPT = f"""show_incidents() {{
+	local file
+	for file in {places.INCIDENTS_DIR}/*; do [ ! -e "$file" ] || {{ cat "$file" && echo; }}; done
+}}
+deliver() {{ # returns when the guard has applied what comes on stdin
 	local tries=0
 	sh || return
 	while set -- {places.INBOX_DIR}/*.json && [ -e "$1" ]; do
@@ -41,8 +45,9 @@ async def read_standing(pair: VersionedPair) -> list[Incident]:
     """Return the incidents that have not ended, with all that each node knows. Raises StepFailedError."""
     if not pair.reachable:
         raise failure("Nothing is known about ransomware", "no node can be reached", "orchestrate status")
-    copies = await pair.on_each("read its records", "incidents")
-    merged = merge_incidents(Incident.from_json(one) for found in copies.values() for one in found)
+    shells = {node: NodeShell(pair.remote.transport, node, SCRIPT) for node in pair.reachable}
+    said = await ask_each(shells, lambda node: shells[node].call("read its records", "show_incidents"))
+    merged = merge_incidents(one for text in said.values() for one in parse_incidents(text.splitlines()))
     return [one for one in merged if not one.ended_at]
 
 
@@ -61,7 +66,7 @@ async def undo_on_node(
         pair.remote.transport,
         restoring_node(pair, incidents),
         "restore the files" if writes else "compare the files",
-        "undo",
+        "ransomware.undo",
         progress,
         incidents=[one.to_json() for one in incidents],
         writes=writes,
@@ -130,13 +135,19 @@ async def _decide(site: JobSite, pair: VersionedPair, decided: Sequence[Incident
     only for the last good version go on."""
 
     async def deliver(node: str) -> None:
-        shell = NodeShell(site.remote.transport, node, DELIVER)
+        shell = NodeShell(site.remote.transport, node, SCRIPT)
         await shell.call("take the decision", "deliver", stdin=delivery_script(decided).encode())
 
     async def tell_nodes() -> None:
         await ask_each(pair.reachable, deliver)
         rules = site.remote.config.versions
-        if rules is not None and not rules.stops_for_protected and (await look_at_versions(site.remote)).is_stopped:
+        may_be_stopped = pair.kept or pair.is_stopped
+        if (
+            rules
+            and may_be_stopped
+            and not rules.stops_for_protected
+            and (await look_at_versions(site.remote)).is_stopped
+        ):
             await pair.on_each("let clients write", "let_writes_go_on")
 
     await site.carry_out(DECIDE_ON_DAMAGE, pair.reachable[0], pair.facts, tell_nodes)

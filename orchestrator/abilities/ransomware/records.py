@@ -6,25 +6,28 @@ import json
 import secrets
 import shlex
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from orchestrator.abilities.ransomware import places
-from orchestrator.abilities.versions.store import replace_file
-from states.abilities.ransomware.incident import Incident
+from orchestrator.abilities.versions.store import read_note, replace_file
+from states.abilities.ransomware.incident import Incident, merge_incidents
 from states.abilities.versions.room import DAY_SECONDS
 
 KEPT_SECONDS = 90 * DAY_SECONDS
 
 
-def read_incidents() -> list[Incident]:
-    """Return all that this node has, the oldest first. A damaged record is skipped, and the other node sends it again."""
-    found = []
-    for path in places.INCIDENTS_DIR.glob("[!.]*"):
+def parse_incidents(texts: Iterable[str]) -> Iterator[Incident]:
+    """A damaged record is skipped, and the other node sends it again."""
+    for text in texts:
         try:
-            found.append(Incident.from_json(json.loads(path.read_bytes())))
-        except (ValueError, KeyError, TypeError, FileNotFoundError):
+            yield Incident.from_json(json.loads(text))
+        except (ValueError, KeyError, TypeError):
             continue
-    return sorted(found, key=lambda one: one.noticed_at)
+
+
+def read_incidents() -> list[Incident]:
+    """Return all that this node has, the oldest first."""
+    return merge_incidents(parse_incidents(map(read_note, places.INCIDENTS_DIR.glob("[!.]*"))))
 
 
 def is_forgotten(incident: Incident) -> bool:

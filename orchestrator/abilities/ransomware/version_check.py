@@ -13,11 +13,12 @@ from pathlib import Path
 from attrs import Factory, asdict, define, frozen
 
 from orchestrator.abilities.ransomware import places
-from orchestrator.abilities.ransomware.compare import find_damage
+from orchestrator.abilities.ransomware.compare import damage_up_to_alarm
 from orchestrator.abilities.ransomware.protection import Protection
+from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.background import Job
-from orchestrator.abilities.versions.places import ON_NODE, version_folder
-from orchestrator.abilities.versions.store import NodeError, mount_points, read_note, replace_file, run
+from orchestrator.abilities.versions.places import on_node_program, version_folder
+from orchestrator.abilities.versions.store import mount_points, read_note, replace_file, run
 from states.abilities.ransomware.damage import ALARM_WEIGHT
 from states.abilities.versions.room import DAY_SECONDS
 
@@ -46,19 +47,6 @@ class Compared:
             return cls(int(found["at"]), tuple((str(one[0]), float(one[1]), int(one[2])) for one in found["suspects"]))
         except (ValueError, KeyError, TypeError, IndexError):
             return cls()
-
-
-def damage_up_to_alarm(
-    tops: dict[str, tuple[Path, Path]], since: int, deadline: float | None = None
-) -> list[tuple[str, float]]:
-    """Return damaged paths with their weights, but no more than an alarm needs. `tops`: old and new, by mount."""
-    found, weight = list[tuple[str, float]](), 0.0
-    for name, (old, new) in tops.items():
-        for damage in find_damage(old, new, since, deadline):
-            found.append((f"{name}/{damage.path}", damage.weight))
-            if (weight := weight + damage.weight) >= ALARM_WEIGHT:
-                return found
-    return found
 
 
 @define
@@ -102,7 +90,9 @@ class VersionCheck:
 
     def _compare(self, old: int, new: int) -> None:
         began, request = time.monotonic(), json.dumps({"old": old, "new": new})
-        answer = json.loads(run("chrt", "--idle", "0", "ionice", "-c", "3", *ON_NODE, "compare", request))
+        answer = json.loads(
+            run("chrt", "--idle", "0", "ionice", "-c", "3", *on_node_program("ransomware"), "compare", request)
+        )
         if "error" in answer:
             raise NodeError(f"the versions cannot be compared: {answer['error']}")
         self._comparing.rests_until = time.monotonic() + min(REST_FACTOR * answer["result"]["seconds"], DAY_SECONDS)

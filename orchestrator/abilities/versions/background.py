@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from attrs import define
 
-from orchestrator.abilities.versions.store import NodeError
+from orchestrator.abilities.versions.answers import NodeError
 
 _STARTING = threading.Lock()
 

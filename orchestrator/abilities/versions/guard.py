@@ -21,12 +21,12 @@ from attrs import Factory, asdict, define, evolve
 from orchestrator.abilities.ransomware.protection import Protection
 from orchestrator.abilities.ransomware.version_check import VersionCheck
 from orchestrator.abilities.versions import places, room_records, writers
+from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.background import Job, log
 from orchestrator.abilities.versions.backup_snapshot import backup_snapshot_time, end_backup
 from orchestrator.abilities.versions.peer import run_on_peer
 from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.abilities.versions.store import (
-    NodeError,
     ThinVolume,
     VersionStore,
     changing_versions,

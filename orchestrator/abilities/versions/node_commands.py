@@ -17,7 +17,7 @@ from orchestrator.transport import CommandExited, Transport
 
 LIMIT_SECONDS = 30 * 86400.0
 SILENCE_SECONDS = 3600.0
-READING = ("history", "audit", "incidents")
+READING = ("history", "audit.search")
 LONGEST_REQUEST = 20_000
 """A longer one goes through a file, because a command line is limited."""
 
@@ -33,8 +33,9 @@ async def run_on_node(
     **request: object,
 ) -> Any:
     """Run the command `word` of `on_node.py` on a node, and return its result. Raises StepFailedError, which says that
-    the node could not `what`. `reword` gets the node's error."""
-    argv = *places.ON_NODE, word, json.dumps(request)
+    the node could not `what`. `reword` gets the node's error. ABILITY.WORD names a command of another ability."""
+    ability, _, name = word.rpartition(".")
+    argv = *places.on_node_program(ability or "versions"), name, json.dumps(request)
     effect = CommandEffect.READ if word in READING else CommandEffect.IDEMPOTENT  # a comparison notes its version
     if len(argv[-1]) > LONGEST_REQUEST:
         keep = NodeShell(transport, node, f"keep() {{ umask 077 && cat >{places.REQUEST_FILE}; }}")

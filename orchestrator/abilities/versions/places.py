@@ -12,7 +12,6 @@ from orchestrator.text.node_records import RUN, STATE
 UNIT = PLACES["VERSIONS_UNIT"]
 SETTINGS_FILE = NODE_FOLDER / "versions.json"
 PROGRAM = f"{PLACES['PROGRAM_FOLDER']}/orchestrate"
-ON_NODE = (PROGRAM, "--module", "orchestrator.abilities.versions.on_node")
 MOUNTS_DIR = Path("/run/orchestrate-versions")
 """/NAME/@GMT-TIME. smbd enters it as the client's user, so it is not in the folder of our records."""
 
@@ -38,6 +37,11 @@ LAST_FILE = Path(STATE, "last", "version")  # the time of the newest version
 
 STAMP = "%Y.%m.%d-%H.%M.%S"
 INFIX, UNFINISHED = "_version_", "_new"
+
+
+def on_node_program(ability: str) -> tuple[str, ...]:
+    """Return the words that start the `on_node.py` of an ability."""
+    return PROGRAM, "--module", f"orchestrator.abilities.{ability}.on_node"
 
 
 def stamp_of(at: int) -> str:

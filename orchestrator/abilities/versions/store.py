@@ -17,6 +17,7 @@ from attrs import frozen
 
 from orchestrator.abilities.recovery.lvm_metadata import LvmError, parse_logical_volumes
 from orchestrator.abilities.versions import places
+from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.device_mapper import MAPPER, ask_device, device_names, pool_of
 from orchestrator.abilities.versions.settings import VersionedMount
 from states.abilities.versions.room import PoolUse, parse_pool_status
@@ -32,10 +33,6 @@ XFS_QUOTAS = (
     (0x40, 0x090, "grpquota", "gqnoenforce"),
     (0x08, 0x210, "prjquota", "pqnoenforce"),
 )
-
-
-class NodeError(Exception):
-    """Something has failed on this node. The message is for the user."""
 
 
 def run(*argv: str, stdin: str = "", keep: Sequence[int] = ()) -> str:
@@ -208,6 +205,8 @@ class VersionStore:
     # -- with LVM --------------------------------------------------------------------------------------------------------
 
     def _lvm(self, *argv: str) -> str:
+        if not places.LVM_SETTINGS_FILE.exists():
+            write_lvm_settings()
         with _lvm_lock() as lock:
             return run(*argv, "--config", read_note(places.LVM_SETTINGS_FILE), keep=[lock])
 

@@ -12,15 +12,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.abilities.versions import places
-from orchestrator.abilities.versions.store import (
-    NodeError,
-    mount_points,
-    read_note,
-    replace_file,
-    run,
-    sync_paths,
-    unescape,
-)
+from orchestrator.abilities.versions.answers import NodeError
+from orchestrator.abilities.versions.store import mount_points, read_note, replace_file, run, sync_paths, unescape
 from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.text.node_parts import PLACES
 

@@ -1,0 +1,70 @@
+"""The program on a node that compares versions for its guard, and restores the files of incidents for a command."""
+
+from __future__ import annotations
+
+import sys
+import time
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from attrs import define
+
+from orchestrator.abilities.clients.holders import FileHolders
+from orchestrator.abilities.ransomware.compare import damage_up_to_alarm
+from orchestrator.abilities.ransomware.undo import Undo
+from orchestrator.abilities.versions import places
+from orchestrator.abilities.versions.answers import NodeError, answer
+from orchestrator.abilities.versions.copy_back import Changes, CopyBack
+from orchestrator.abilities.versions.on_node import open_store
+from orchestrator.abilities.versions.restoring import PoolWatch, changes_to_json, restoring
+from orchestrator.abilities.versions.settings import GuardSettings
+from orchestrator.abilities.versions.store import VersionStore, mount_points, run
+from states.abilities.ransomware.incident import Incident, kept_versions
+
+
+@define
+class Commands:
+    """Each method raises NodeError and OSError."""
+
+    settings: GuardSettings
+    store: VersionStore
+
+    def undo(self, incidents: list[dict[str, Any]], writes: bool) -> object:
+        """Restore the files of these incidents, and return the changes. Each path begins with the name of its mount."""
+        standing, versions = list(map(Incident.from_json, incidents)), self.store.mounted_versions()
+        if not versions:
+            raise NodeError("it has no version")
+        changes = Changes()
+        with restoring(min(kept_versions(standing, versions), default=versions[0])) as on_progress:
+            for mount in (one for one in self.settings.mounts if one.real_path in mount_points()):
+                undo, listed = Undo(mount.name, Path(mount.real_path), versions), len(changes.listed)
+                undo.plan(standing)
+                copier = partial(
+                    CopyBack,
+                    deletes=False,
+                    room=PoolWatch(self.store, mount.path) if writes else None,
+                    on_progress=on_progress,
+                    holder_of=FileHolders(mount.path).holder_of,
+                    changes=changes,
+                )
+                undo.carry_out(changes, copier, writes=writes)
+                changes.listed[listed:] = [
+                    (kind, f"{mount.name}/{path}", why) for kind, path, why in changes.listed[listed:]
+                ]
+                if writes:
+                    run("sync", "-f", mount.path)
+        return changes_to_json(changes)
+
+    def compare(self, old: int, new: int) -> dict[str, object]:
+        """Return the files of one version that are damaged in another one, up to as many as raise the alarm."""
+        began = time.monotonic()
+        tops = {
+            one.name: (places.version_folder(one.name, old), places.version_folder(one.name, new))
+            for one in self.settings.mounts
+        }
+        return {"damaged": damage_up_to_alarm(tops, old), "seconds": time.monotonic() - began}
+
+
+if __name__ == "__main__":
+    sys.exit(answer(getattr(Commands(*open_store()), sys.argv[1]), sys.argv[2]))
