@@ -70,6 +70,7 @@ def node_facts_from_sections(
     drbd = drbd_prerequisite_facts(sections, expected, read) if expected else ()
     layers = drbd + (read_stack_layer_facts(sections, stack) if stack is not None else ())
     seen = [(one, (one.resource, read_resource_state(name, sections, one, read[one.resource]))) for one in expected]
+    updates = sections.get("updates")
     installed = installation_facts(sections, installation)
     lacks = installed["installation"].lacks if "installation" in installed else ()
     return NodeFacts(
@@ -93,6 +94,7 @@ def node_facts_from_sections(
         **_parse_recovery_records(sections.get("recovery") or ""),
         **installed,
         fencing=parse_fencing_records(sections.get("fencing") or ""),
+        waiting_updates=None if updates is None else tuple(updates.split()),
         last_fence=parse_last_fence(sections.get("last-fence") or ""),
         records=parse_node_records(sections.get("kept")),
         maintenance=(sections.get("maintenance") or "").strip(),

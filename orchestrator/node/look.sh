@@ -35,6 +35,7 @@ look_node() {
 		esac
 		printf '%s\n' "$unit"
 	done
+	[ ! -e "$STATE/waiting-updates" ] || { say updates; copy "$STATE/waiting-updates"; }
 	look_firewall
 }
 

@@ -182,6 +182,7 @@ def print_cluster_state(
     if brief and is_whole and (device := describe_deciding_device(goal, facts)):
         print_wrapped(out, device)
     _print_supervisor(config, supervisor_status(config, facts), out)
+    _print_waiting_updates(facts, out)
     if (drill := last_drill(facts)) is not None:
         when = dt.datetime.fromtimestamp(drill.at).astimezone()
         style = "" if drill.result is DrillResult.PASSED else "yellow"
@@ -205,6 +206,13 @@ def _print_supervisor(config: Config, watching: SupervisorStatus, out: Console) 
         print_wrapped(out, watching.sentence, "yellow" if watching.same_file is False else "")
     if watching.same_file and not config.supervise.tells_somebody:
         print_wrapped(out, NOBODY_IS_TOLD, "yellow")
+
+
+def _print_waiting_updates(facts: ClusterFacts, out: Console) -> None:
+    if nodes := [node for node in facts.nodes if node.waiting_updates]:
+        packages = list_names(sorted(name for node in nodes for name in node.waiting_updates or ()))
+        where = list_names(node.name for node in nodes)
+        print_wrapped(out, f"Updates of {packages} wait on {where}. To install them: orchestrate update", "yellow")
 
 
 def _print_fences(facts: ClusterFacts, out: Console) -> None:

@@ -192,6 +192,7 @@ class NodeFacts:
     answers: bool = False  # it could not be looked at, and something there answered: it refused our key, or a session
     watcher_logged_in: bool = False  # a supervisor has a process there, even if it is late with renewing its lock
     look_hangs: bool = False  # it ran a look, which did not end in time
+    look_reached: int = 0  # how many parts of its answer an unfinished look has printed
     late: bool = False  # it could not be looked at because a time limit ran out, and not because something failed
     inconclusive: bool = False  # it is late, and may not be lost: its SSH port answers, or the wait was too short
     heard: str = ""  # it could not be looked at, and this shows that it runs, such as an answer of the clients' address
@@ -207,6 +208,8 @@ class NodeFacts:
     off_since: float = 0.0  # with a service: its uptime when it learnt that the other node is off; 0 if it has not
     next_version: str = ""  # of the module that it would load now; read only while 8.4 runs and DRBD 9 is wanted
     jobs: tuple[JobRecord, ...] = ()
+    # packages of the pair's daemons that apt offers, and automatic updates leave out; None if none is held back
+    waiting_updates: tuple[str, ...] | None = None
     last_fence: PastFence | None = None  # since its boot
 
     @property

@@ -22,6 +22,7 @@ from orchestrator.abilities.rehearsal.request import nodes_to_rehearse, rehearse
 from orchestrator.abilities.symptoms.addresses import find_taken_addresses
 from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.abilities.up_down.resync_wait import wait_for_resync
+from orchestrator.abilities.updates.hold_back import hold_back_updates
 from orchestrator.config import Config
 from orchestrator.config.share_addresses import lines_for_clients
 from orchestrator.errors import RefusedError
@@ -163,12 +164,13 @@ async def _facts_after_rehearsal(remote: NodeScriptRunner, facts: ClusterFacts, 
 
 
 async def _finish_up(remote: NodeScriptRunner, facts: ClusterFacts, now: float) -> list[Problem]:
-    """Give the standby the pair's users, have connections recorded, finish the shares, and limit GFS2's cache. Find
-    addresses and numbers that are taken, shares that do not open, and kernels that leak."""
+    """Give the standby the pair's users, have connections recorded, finish the shares, limit GFS2's cache, and hold
+    back automatic updates. Find addresses and numbers that are taken, shares that do not open, and kernels that leak."""
     accounts = await find_account_problems(AccountNodes(remote.config, remote.transport), facts, repair=True)
     unrecorded = await record_connections(remote.config, remote.transport, facts)
     unfinished = await finish_shares(remote.config, remote.transport, facts)
     unfinished += await install_cache_limit(remote.config, remote.transport, facts)
+    unfinished += await hold_back_updates(remote.config, remote.transport, facts)
     shares = await find_refusing_shares(remote.config, remote.transport, facts)
     refusing = (one for one in shares if one.kind is SHARE_REFUSES)
     leaking = await find_leaking_kernels(Question(remote, facts, now))
