@@ -1,4 +1,4 @@
-"""The part of `orchestrate check` that is about routine work: flushes, the fence handler and backups."""
+"""The part of `orchestrate check` that is about routine work: DRBD's settings, the fence handler and backups."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from orchestrator.abilities.snapshots.view import find_abandoned_snapshots
 from orchestrator.config import Config
 from orchestrator.node.fence_handler_limits import fetch_fence_handler_limits
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.probes.drbd_settings import drbd_setting_findings
 from states.health.fence_handler_limits import fence_handler_findings
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
@@ -18,10 +19,10 @@ NO_FLUSHES = ProblemKind("no-flushes", Severity.NOTICE)
 
 
 async def upkeep_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
-    """Find problems with flushes, the fence handler and left-over backup snapshots. Only nodes that answer are
+    """Find problems with DRBD's settings, the fence handler and left-over backup snapshots. Only nodes that answer are
     asked."""
     nodes = [node.name for node in facts.nodes if node.reachable]
-    found = list(flush_findings(remote.config))
+    found = [*flush_findings(remote.config), *await drbd_setting_findings(remote, facts)]
     for node in (name for name in nodes if name in remote.config.storage_nodes):
         found += fence_handler_findings(await fetch_fence_handler_limits(remote, node))
         for name in await find_abandoned_snapshots(remote, node):

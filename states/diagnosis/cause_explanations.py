@@ -286,11 +286,32 @@ def _explain_frozen_io(case: PairUnderDiagnosis) -> SummaryAndAdvice:
             "the same data",
             _drbdadm_command_advice(case, gave_up[0].node, "connect"),
         )
+    elif case.pair.wanted.fencing == "dont-care" and (gave_up or any(map(is_drbd_down, case.sides))):
+        return _explain_freeze_by_owners_fencing(case, frozen)
     elif down := tuple(side for side in case.sides if side.configured is False):
         why = f"DRBD is down on {_join_node_names(down)}"
     else:
         why = "the two nodes do not reach each other"
     return f"IO on {frozen} is suspended: {why}", advice_for_frozen_io(case.facts, case.pair.wanted)
+
+
+def _explain_freeze_by_owners_fencing(case: PairUnderDiagnosis, frozen: str) -> SummaryAndAdvice:
+    """Explain a freeze that a handler of the owner has not ended, while one side does not try to connect. A connection
+    ends the freeze, and is advised only if it overwrites nothing but old data of a Secondary."""
+    down = [side for side in case.sides if is_drbd_down(side)]
+    idle = (down or sides_not_trying_to_connect(case))[0]
+    why = f"DRBD is down on {idle.node}" if down else f"{idle.node} does not try to connect"
+    verdict, old = case.handshake_without_policies.verdict, case.side_with_older_data
+    copies = verdict in (HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC)
+    if verdict is HandshakeVerdict.IN_SYNC or (copies and old is not None and old.role is not Role.PRIMARY):
+        verb = "adjust" if down else "connect"
+        advice = _drbdadm_command_advice(case, idle.node, verb, "to connect the nodes, so that IO continues")
+    else:
+        advice = advise_decision(
+            f"see in `dmesg` on {frozen} why DRBD's `fence-peer` handler has not ended the wait. If you are sure that "
+            f"the other node is not Primary, `drbdadm resume-io {case.pair.wanted.name}` there lets IO continue"
+        )
+    return f"IO on {frozen} is suspended, and {why}", advice
 
 
 def _explain_lost_disk(case: PairUnderDiagnosis) -> SummaryAndAdvice:

@@ -61,6 +61,7 @@ from states.planning.frozen_io_advice import advice_while_io_frozen
 from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.plan_summary import describe_plan_purpose
+from states.planning.running_fence import advice_while_fence_runs
 from states.rules.backing_disk_repair import (
     advise_recording_disk_use,
     is_disk_use_unrecorded,
@@ -397,6 +398,8 @@ def _warn_of_resource_states(goal: Goal, facts: ClusterFacts) -> Iterator[Proble
             evidence, advice = evidence_and_advice_for_state(goal, facts, pair, state)
             if state is Resource.FROZEN and not pair.has_unobserved_side:
                 advice = advice_while_io_frozen(goal, facts) or advice
+            if state is Resource.FROZEN:
+                advice = advice_while_fence_runs(goal, facts) or advice
             yield Problem(DANGEROUS_STATES[state], wanted.name, f"it is {state.value}", evidence, advice)
         elif state is Resource.INCONSISTENT:
             yield Problem(

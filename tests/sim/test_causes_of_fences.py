@@ -19,6 +19,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.health import cluster_health
 from orchestrator.render import print_cluster_state
 from states.abilities.history.records import DeedKind
+from states.health.cluster_findings import collect_findings
 from states.health.take_over_alarms import lost_node_and_successor, take_over_to_promise
 from states.model.facts import PendingFenceFact
 from states.model.remedy import ManualTaskKind
@@ -43,8 +44,9 @@ def status(scene, facts):
 
 def all_advice(scene, facts):
     config = scene.world.config
-    alarms = cluster_health(config, facts).alarms
-    return [next_step(config.build_goal(Direction.UP), facts), *(one.advice for one in alarms)]
+    goal = config.build_goal(Direction.UP)
+    frozen = (one for one in collect_findings(goal, facts) if one.code == "frozen")
+    return [next_step(goal, facts), *(one.advice for one in (*cluster_health(config, facts).alarms, *frozen))]
 
 
 def take_link_down(scene):
