@@ -130,6 +130,7 @@ class NodeScriptRunner:
         self.config = config
         self.transport = transport
         self.who = who
+        self.look_seconds = LOOK_TIMEOUT_SECONDS  # a run that waits for a slow node raises it
         self._clock = clock
         file = cache(partial(render_resource_file, config))  # every look asks for it again
         self._file = file if compare else None
@@ -227,7 +228,7 @@ class NodeScriptRunner:
         """Look, and change nothing. `zeros`: for a forecast, expect that a disk with blank samples is all zeros. Only a
         run that is to skip the first copy reads that disk to its end."""
         script = f"{self._look_script}\n{self._cached_look_command(node, zeros=False)}"
-        reply = await self._run_script_and_parse(node, script, CommandEffect.READ, LOOK_TIMEOUT_SECONDS)
+        reply = await self._run_script_and_parse(node, script, CommandEffect.READ, self.look_seconds)
         skipping = self._resources_without_first_copy(node) if zeros else ()
         if not skipping:
             return reply
@@ -284,7 +285,7 @@ class NodeScriptRunner:
         look_call = self._cached_look_command(node, zeros, contents=zeros or contents)
         lines = [self._script, shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), over)), "tidy=yes", look_call]
         return await self._run_script_and_parse(
-            node, "\n".join(lines), CommandEffect.IDEMPOTENT, LOOK_TIMEOUT_SECONDS, self._disks_read_whole(node, zeros)
+            node, "\n".join(lines), CommandEffect.IDEMPOTENT, self.look_seconds, self._disks_read_whole(node, zeros)
         )
 
     async def try_take_lease(self, node: str, holder: str, over: str) -> NodeReply:
@@ -369,7 +370,7 @@ class NodeScriptRunner:
         limit = sum(step_timeout_seconds(step, self.config) for step in steps)
         devices = {one for step in steps for one in devices_of_step(self.config, step)}
         working = tuple(sorted({*devices, *self._disks_read_whole(node, zeros)}))
-        return await self._run_script_and_parse(node, script, effect, limit + LOOK_TIMEOUT_SECONDS, working)
+        return await self._run_script_and_parse(node, script, effect, limit + self.look_seconds, working)
 
     async def look_after_steps(self, node: str, holder: str, *, connected: bool) -> NodeReply:
         """Renew the lease and look as `run_steps` does after its steps. `connected`: a connection was among them."""
@@ -383,7 +384,7 @@ class NodeScriptRunner:
             node,
             "\n".join(lines),
             CommandEffect.IDEMPOTENT,
-            LOOK_TIMEOUT_SECONDS,
+            self.look_seconds,
             self._disks_read_whole(node, connected),
         )
 
@@ -455,6 +456,7 @@ def parse_node_reply(
         if not facts.reachable:
             late = outcome.code in TIMED_OUT_CODES
             facts = evolve(facts, why=_explain_incomplete_reply(outcome), look_hangs=late, late=late)
+            facts = evolve(facts, look_reached=text.partition("\n==node\n")[2].count("\n=="))
     results = _parse_step_results(text)
     if isinstance(outcome, CommandExited) and outcome.span is not None and facts.reachable:
         facts = evolve(facts, uptime=outcome.span[0], ended=outcome.span[1])

@@ -39,6 +39,7 @@ from orchestrator.run.journal import Journal, Record
 from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS, LeaseHolder, LookMadeAhead
 from orchestrator.run.poll_interval import nodes_to_poll_for_counters, seconds_until_next_poll
 from orchestrator.run.progress_listener import ProgressListener
+from orchestrator.run.slow_nodes import SlowNodes
 from orchestrator.run.state_change_tracker import MoveTracker
 from orchestrator.run.step_executor import BatchResult, Saver, StepExecutor
 from states.abilities.recovery.steps import SAVE
@@ -131,12 +132,14 @@ class Engine:
     _lease: LeaseHolder = field(init=False)
     _executor: StepExecutor = field(init=False)
     _move_tracker: MoveTracker = field(init=False)
+    _slow: SlowNodes = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         self._lease = LeaseHolder(
             self.remote, self.holder, self.watch, self.is_dead, self.unseen, self.ahead, change_of_goal(self.goal)
         )
         self._move_tracker = MoveTracker(self.goal, self._write_journal, self.watch.on_state_change)
+        self._slow = SlowNodes(self.remote, self.goal, self.watch)
         self._executor = StepExecutor(self.remote, self.journal, self.goal, self.holder, self.run_id)
 
     @property
@@ -284,6 +287,8 @@ class Engine:
     def _look_again_or_refuse(self, refused: Refused) -> FreshFactsNeeded:
         """Look once more before a rule may refuse, because the nodes are not looked at in the same moment. Then raises
         RefusedError."""
+        if (longer := self._slow.look_longer(refused, self.facts, self._looking)) is not None:
+            return longer
         final = refused.kind not in (RefusalKind.RULE, RefusalKind.FAILED) or refused.rule == "step-failed"
         if final or (self._unconfirmed_refusal == refused.rule and not self._looking):
             raise RefusedError(refused)
@@ -329,13 +334,10 @@ class Engine:
 
     def _start_steps_or_looks(self, decision: Decision, group: TaskGroup, send: Inbox) -> None:
         """Start what the decision asks for; nothing here waits for an answer."""
-        old = (
-            self._store.nodes_with_stale_facts(self.remote.config.node_names)
-            if isinstance(decision, ReadySteps)
-            else ()
-        )
-        if old:
-            decision = FreshFactsNeeded(old, "what was seen is too old to act on")
+        if isinstance(decision, ReadySteps):
+            old = self._store.nodes_with_stale_facts(self.remote.config.node_names)
+            nodes = self._slow.nodes_to_refresh(old, self._looking)
+            decision = FreshFactsNeeded(nodes, "what was seen is too old to act on") if old else decision
         if isinstance(decision, ReadySteps):
             run = RunState(self.goal, self.facts, self.ledger)
             decision = batch_follow_up_steps(run, decision)
@@ -438,8 +440,9 @@ class Engine:
 
     async def _look_at_node(self, node: str, send: Inbox) -> None:
         asked = anyio.current_time()
+        is_retry = self._slow.is_waiting and not self.facts.node(node).reachable  # nothing is known of its disks
         answer = await self.remote.take_lease_and_look(
-            node, self.holder, contents=self._store.needs_blank_disk_check(node)
+            node, self.holder, zeros=is_retry, contents=self._store.needs_blank_disk_check(node)
         )
         send.send_nowait(LookReturned(answer, asked))
 

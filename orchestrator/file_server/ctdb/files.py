@@ -16,7 +16,9 @@ from orchestrator.text.read_shell_scripts import read_scripts
 CTDB_CONF, CTDB_NODES = "/etc/ctdb/ctdb.conf", "/etc/ctdb/nodes"
 EVENT_SCRIPT = PLACES["CTDB_EVENT_SCRIPT"]
 SCRIPTS_HOOK = PLACES["CTDB_HOOK"]
-UNIT_DROP_IN = f"# {GENERATED_FILE_NOTICE}\n[Service]\nExecStopPost=-{EVENT_SCRIPT} ended\n"
+ONLY_WITH_MOUNT = 'ExecCondition=/bin/grep -q " gfs2 " /proc/mounts'
+"""Without the mount, ctdb would take its recovery lock on the node's own disk. ConditionPathIsMountPoint would make
+systemd itself wait for a GFS2 that hangs."""
 INTERFACE_OPTIONS = f"""\
 # {GENERATED_FILE_NOTICE}
 # ctdb_killtcp would hold an address back for five seconds. 08.orchestrate has the new node reset the connections.
@@ -105,6 +107,9 @@ def runs_ctdb(config: Config, node: str) -> bool:
 def ctdb_files(config: Config, node: str) -> Iterator[NodeFile]:
     """The files of one node."""
     if runs_ctdb(config, node):
+        ends = f"ExecStopPost=-{EVENT_SCRIPT} ended" if config.samba.addresses else ""
+        drop_in = join_nonempty_lines(f"# {GENERATED_FILE_NOTICE}", "[Service]", ONLY_WITH_MOUNT, ends)
+        yield NodeFile(PLACES["CTDB_DROP_IN"], drop_in, ours=True)  # first: Debian's unit starts once it has the nodes
         addresses = "".join(f"{replication_address(config, name)}\n" for name in config.storage_nodes)
         yield NodeFile(CTDB_NODES, addresses)
         timeout = _leader_timeout_lines(config) if config.samba.addresses else ()  # only then the tunables are ours
@@ -117,4 +122,3 @@ def ctdb_files(config: Config, node: str) -> Iterator[NodeFile]:
         yield NodeFile(EVENT_SCRIPT, render_event_script(config), "0755", ours=True)
         hook = join_nonempty_lines(f"# {GENERATED_FILE_NOTICE}", read_scripts("file_server/ctdb/spare_monitors.sh"))
         yield NodeFile(SCRIPTS_HOOK, hook, "0755", ours=True)
-        yield NodeFile(PLACES["CTDB_DROP_IN"], UNIT_DROP_IN, ours=True)

@@ -54,6 +54,6 @@ forget_addresses() { # cluster.toml has none any more
 		rm "$PUBLIC_ADDRESSES" || return
 	fi
 	rm -f /etc/ctdb/rc.local.d/orchestrate "$CUT_OFF".* /etc/systemd/system/smbd.service.d/orchestrate.conf || return
-	rm -f /etc/ctdb/orchestrate.addresses "${EVENT_SCRIPT%/*}/10.interface.options" /etc/systemd/system/ctdb.service.d/orchestrate.conf &&
+	rm -f /etc/ctdb/orchestrate.addresses "${EVENT_SCRIPT%/*}/10.interface.options" &&
 		systemctl daemon-reload && rm "$EVENT_SCRIPT"
 }
