@@ -77,6 +77,7 @@ def test_our_own_files_have_none(config, generation):
     assert not findings(render_resource_file(config, "r0", generation), config.resource["r0"].primaries)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("kind", "nodes"), [("missing", ["linux-nas01", "linux-nas02"]), ("foreign", [])])
 def test_check_names_a_handler_that_is_missing(kind, nodes):
     found = []
@@ -86,5 +87,6 @@ def test_check_names_a_handler_that_is_missing(kind, nodes):
         found.extend(json.loads(done.out))
         return evolve(done, out="[]")
 
-    next(one for one in starts() if one.name.startswith(f"by hand with a {kind} handler")).walk(0, check_once)
+    name = f"by hand with a {kind} handler, DRBD 8.4/drbd.service is enabled on the first node"
+    next(one for one in starts() if one.name == name).walk(0, check_once)
     assert [one["where"] for one in found if one["code"] == "handler-missing"] == nodes
