@@ -17,7 +17,7 @@ from orchestrator.config.backup import BackupSection
 from orchestrator.config.domain import DomainSection
 from orchestrator.config.export import ExportSection
 from orchestrator.config.resource_on_node import ResourcePlacement, VolumePlacement
-from orchestrator.config.server_room import SmartSection
+from orchestrator.config.server_room import SmartSection, UpsSection
 from orchestrator.config.service import (
     ServiceSection,
     parts_in_start_order,
@@ -340,6 +340,7 @@ class Config:
     versions: VersionsSection | None = field(default=None, kw_only=True)
     backup: BackupSection = field(factory=BackupSection, kw_only=True)
     smart: SmartSection = field(factory=SmartSection, kw_only=True)
+    ups: UpsSection | None = field(default=None, kw_only=True)
     path: Path = Path("cluster.toml")
     given: dict[str, frozenset[str]] = Factory(dict)
     ssh_given: dict[str, frozenset[str]] = Factory(dict)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from attrs import frozen
 
 SELF_TESTS = ("short", "long", "off")
+NUT_PORT = 3493
 
 
 @frozen
@@ -25,3 +28,37 @@ class SmartSection:
         """Yield the mistakes in this section."""
         if self.self_test not in SELF_TESTS:
             yield f"smart.self_test: one of {', '.join(SELF_TESTS)} was expected, found {self.self_test!r}"
+
+
+class UpsAddress(NamedTuple):
+    """A UPS on a server of NUT."""
+
+    ups: str
+    host: str
+    port: int
+
+
+@frozen
+class UpsSection:
+    """[ups]: The [UPS](server-room.md#a-ups) that feeds both nodes, as NUT knows it."""
+
+    name: str
+    """The UPS, as you type it for `upsc`. Each machine with a supervisor has to reach that server.
+    Values: `"UPS@HOST"`, `"UPS@HOST:PORT"`."""
+    stop: bool = True
+    """A supervisor stops the pair when the battery is low, and starts it when the power is back. `false`: it only raises
+    the alarms. Values: boolean."""
+
+    @property
+    def address(self) -> UpsAddress | None:
+        """None if `name` cannot be read."""
+        host = r"(?:\[([0-9a-fA-F:.]+)\]|((?:[\w-]{1,63}\.)*[\w-]{1,63}\.?))"
+        found = re.fullmatch(rf"([\w.-]+)@{host}(?::([0-9]{{1,5}}))?", self.name, re.ASCII)
+        if found is None or not 0 < (port := int(found[4] or NUT_PORT)) < 65536:
+            return None
+        return UpsAddress(found[1], found[2] or found[3], port)
+
+    def problems(self) -> Iterator[str]:
+        """Yield the mistakes in this section."""
+        if self.address is None:
+            yield f'ups.name: "UPS@HOST" or "UPS@HOST:PORT" was expected, found {self.name!r}'

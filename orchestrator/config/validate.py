@@ -73,6 +73,7 @@ def find_config_problems(config: Config) -> list[str]:
     first = next(iter(config.resource.values()), ResourceSection())
     found += config.prepare.problems({node: first.disks.get(node, first.disk) for node in config.storage_nodes})
     found += config.smart.problems()
+    found += config.ups.problems() if config.ups is not None else ()
     found += [
         text
         for name, node in config.node.items()

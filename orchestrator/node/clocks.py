@@ -8,11 +8,11 @@ import anyio
 from attrs import astuple, evolve, frozen
 
 from orchestrator.node.lease import own_boot_id
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import NodeShell, ask_each, printed_by, script_output
 from orchestrator.remote_command import CommandEffect, builtin_command
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.transport import Transport
 from states.health.clocks import (
     TOLERATED_SECONDS,
     ClockFault,
@@ -40,14 +40,14 @@ class SeenClocks:
 class ClockReader:
     """`epoch`: our clock less `anyio.current_time()`."""
 
-    transport: Transport
+    remote: NodeScriptRunner
     facts: ClusterFacts
     epoch: float
 
     @classmethod
-    def at(cls, now: float, transport: Transport, facts: ClusterFacts) -> ClockReader:
+    def at(cls, now: float, remote: NodeScriptRunner, facts: ClusterFacts) -> ClockReader:
         """`now`: our clock at this moment, in seconds since the epoch."""
-        return cls(transport, facts, now - anyio.current_time())
+        return cls(remote, facts, now - anyio.current_time())
 
     async def read(self, *, with_sync: bool = False) -> SeenClocks:
         """Judge the clocks. No process is started on a node, unless they seem wrong, or `with_sync`."""
@@ -71,7 +71,9 @@ class ClockReader:
 
         async def keep(node: str) -> None:
             words = " ".join(map(str, astuple(records[node]))), "yes" if is_doubted else "no"
-            await NodeShell(self.transport, node, SCRIPT).call("note its clock", "keep_clock_record", *words, limit=30)
+            await NodeShell(self.remote.transport, node, SCRIPT).call(
+                "note its clock", "keep_clock_record", *words, limit=30
+            )
 
         stale = (one.node for one in seen.clocks if (one.record, one.is_marked) != (records[one.node], is_doubted))
         await ask_each(stale, keep)
@@ -83,7 +85,9 @@ class ClockReader:
     async def _ask(self, node: str) -> tuple[bool, NodeClock | None]:
         """Return whether the node has answered in time, and its clock if the answer has it."""
         sent = anyio.current_time()
-        outcome = await self.transport.run(builtin_command(node, f"{SCRIPT}\nshow_clock", (), CommandEffect.READ, 20))
+        outcome = await self.remote.transport.run(
+            builtin_command(node, f"{SCRIPT}\nshow_clock", (), CommandEffect.READ, 20)
+        )
         said, came = OutputSections.parse(printed_by(outcome)), anyio.current_time()
         if not said.whole or came - sent > TOLERATED_SECONDS / 2:
             return False, None
@@ -95,5 +99,5 @@ class ClockReader:
         return True, NodeClock(node, int(booted), said.ended, ahead, record, said.get("marked") is not None)
 
     async def _ask_sync(self, node: str) -> bool | None:
-        said = await script_output(self.transport, node, SCRIPT, ("show_time_sync",), limit=10)
+        said = await script_output(self.remote.transport, node, SCRIPT, ("show_time_sync",), limit=10)
         return {"yes": True, "no": False}.get(said.strip())

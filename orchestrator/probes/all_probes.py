@@ -150,6 +150,7 @@ FOLDERS_WITH_PROBES: tuple[str, ...] = (
     "abilities.backup",
     "abilities.disks",
     "abilities.gfs2_cache",
+    "abilities.ups",
     "abilities.versions",
     "file_server.ctdb",
 )

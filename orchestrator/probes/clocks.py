@@ -11,7 +11,7 @@ from states.health.clocks import CLOCK_WRONG, DATED_CODES, SUBJECT, clock_proble
 
 
 async def _ask_clocks(question: Question) -> Answer:
-    reader = ClockReader.at(question.now, question.remote.transport, question.facts)
+    reader = ClockReader.at(question.now, question.remote, question.facts)
     seen = await reader.read(with_sync=question.thorough)
     if question.may_repair:
         await reader.note_verdict(seen)
@@ -33,7 +33,7 @@ def wary_of_clocks(probe: Probe) -> Probe:
         return probe
 
     async def ask(question: Question) -> Answer:
-        reader = ClockReader.at(question.now, question.remote.transport, question.facts)
+        reader = ClockReader.at(question.now, question.remote, question.facts)
         is_spoilt = rule.gives_way and question.journal is not None and await reader.are_dates_spoilt()
         answer = await probe.ask(evolve(question, journal=None) if is_spoilt else question)
         raised, found = (

@@ -20,7 +20,7 @@ RECORD_PATHS = {
     "CLAIMS_DIR": f"{STATE}/claims",  # /OPERATION/intent and /OPERATION/outcome
     "WATCHING_FILE": f"{RUN}/watching",  # HOLDER PID WHO; while a supervisor locks it, and renews .alive
     "MAINTENANCE_FILE": f"{STATE}/maintenance",  # the reason; until the maintenance is ended
-    "TAKEN_DOWN_FILE": f"{STATE}/taken-down",  # from `down` until `up`
+    "TAKEN_DOWN_FILE": f"{STATE}/taken-down",  # from `down` until `up`; "ups BOOT_ID UPTIME" also until the power is back
     "JOBS_DIR": f"{STATE}/jobs",  # /NAME.job: NUMBER HOLDER JSON of a long job; "NUMBER -" after its end
     "JOB_MARKS_DIR": f"{RUN}/jobs",  # /NAME.job: HOLDER BOOT_ID UNTIL PERCENT NUMBER; /NAME.job.work: PID START
     "STEP_FAILED_FILE": f"{RUN}/step-failed",  # .STEP: JSON with what was said; until that step succeeds

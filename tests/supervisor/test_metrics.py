@@ -12,7 +12,9 @@ import pytest
 from attrs import evolve
 from prometheus_client.parser import text_string_to_metric_families
 
+from orchestrator.abilities.disks.figures import disk_figures
 from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, MetricsListener, SnapshotBoard
+from states.abilities.disks.facts import Array, Disk, NodeDisks, Smart
 from states.abilities.verify.rules import VerifyResult
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.running_config import RecordsOnNode
@@ -24,7 +26,12 @@ from tests.support.stack_cluster import ONE, OTHER, away, facts_of, with_layer, 
 
 Samples = dict[tuple[str, frozenset[tuple[str, str]]], float]
 SYNCING = ResyncProgress(4096, 1024, ((10.0, 2048), (20.0, 1024)), 15.0)
+SMART = Smart(
+    "M", "S", True, unreadable_sectors=8, replaced_sectors=0, uncorrected_errors=0, percent_used=5, celsius=30
+)
+DISKS = NodeDisks(ONE, 0.0, (Disk("sda").with_answer(SMART, 0.0), Disk("vda")), (Array("md0", "raid1", 2, 1),))
 FULL: dict[str, Any] = {
+    "figures": disk_figures([DISKS], ()) | {"ups": [{"on_battery": True, "charge": 0.5, "seconds_left": 600.0}]},
     "loads": (NodeLoad(ONE, (0.5, 0.25, 0.125), 4, 7), NodeLoad(OTHER)),
     "progress": (("r0", SYNCING),),
     "alarms": (SPLIT, AWAY),
@@ -101,6 +108,9 @@ def test_everything_there_is_to_say(tmp_path: Path) -> None:
     assert of(found, "orchestrate_drill_timestamp_seconds", result="passed") == drill.at
     assert of(found, "orchestrate_last_success_timestamp_seconds", work="backup") == 900
     assert {name for name, _ in found} >= set(GAUGES) | {f"orchestrate_{name}_total" for name in COUNTERS}
+    assert of(found, "orchestrate_disk_health", node=ONE, disk="sda", serial="S", health="failing") == 1
+    assert of(found, "orchestrate_disk_health", disk="vda", health="unknown") == 1
+    assert of(found, "orchestrate_disk_unreadable_sectors", node=ONE) == 8
     assert of(found, "orchestrate_node_load1", node=ONE) == 0.5
     assert of(found, "orchestrate_node_smb_sessions", node=ONE) == 7
     assert of(found, "orchestrate_node_maintenance", node=OTHER) == 1

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from typing import Any
 
 from attrs import asdict, frozen
 
@@ -24,8 +25,10 @@ def _parse_record(text: str, identity: str) -> SmartRecord | None:
     """None if the record is that of another disk, or of another release. The disk is then asked again."""
     try:
         values = json.loads(text)
-        smart = Smart(**{key: tuple(one) if isinstance(one, list) else one for key, one in values["smart"].items()})
-        record = SmartRecord(**values | {"smart": smart})
+        smart: dict[str, Any] = {
+            key: tuple(one) if isinstance(one, list) else one for key, one in values["smart"].items()
+        }
+        record = SmartRecord(**values | {"smart": Smart(**smart)})
     except (ValueError, TypeError, KeyError):
         return None
     return record if record.identity == identity else None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from orchestrator.abilities.disks.figures import disk_figures
 from orchestrator.abilities.disks.nodes import DiskNodes
 from orchestrator.node_call import ask_each
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
@@ -25,7 +26,7 @@ async def ask_disks(question: Question, root: str = "") -> Answer:
     silent = frozenset(config.storage_nodes) - {one.node for one in found}
     problems = question.keep_raised(disk_problems(found, copies, tolerated), lambda one: one.where in silent)
     notes = (note for one in found if question.thorough for note in disk_notes(one, tolerated))
-    return Answer((*problems, *notes), unheard=silent)
+    return Answer((*problems, *notes), unheard=silent, figures=disk_figures(found, tolerated))
 
 
 async def _read(nodes: DiskNodes, question: Question, *, fresh: bool) -> list[NodeDisks]:

@@ -100,7 +100,7 @@ class VerifyScheduler:
                 except OrchestrateError as error:
                     self.log.warning("verify_not_recorded", resource=wanted.name, seen=str(error))
             if (due := self._next_to_start(self._snapshot or snapshot)) is not None:
-                clocks = ClockReader.at(self.clock(), self.remote.transport, snapshot.facts)
+                clocks = ClockReader.at(self.clock(), self.remote, snapshot.facts)
                 if not await clocks.are_dates_spoilt():
                     await self._start(snapshot, due)
 

@@ -36,6 +36,7 @@ RESOURCE_LABELS = ("cluster", "name")
 NODE_LABELS = ("cluster", "node")
 DEVICE_LABELS = (*NODE_LABELS, "name", "volume", "minor")
 CONNECTION_LABELS = (*NODE_LABELS, "name", "conn_name", "peer_node_id")
+DISK_LABELS = (*NODE_LABELS, "disk")
 
 GAUGES: dict[str, tuple[str, tuple[str, ...]]] = {
     # name                              what it says                                                           labels
@@ -80,8 +81,34 @@ GAUGES: dict[str, tuple[str, tuple[str, ...]]] = {
         "When the last `version`, `backup` or `trial-restore` succeeded",
         ("cluster", "work"),
     ),
+    "orchestrate_disk_health": (
+        "1 for each physical disk: `good`, `failing` or `unknown`",
+        (*DISK_LABELS, "model", "serial", "health"),
+    ),
+    "orchestrate_disk_temperature_celsius": ("Temperature of the disk", DISK_LABELS),
+    "orchestrate_disk_unreadable_sectors": ("Sectors that the disk cannot read", DISK_LABELS),
+    "orchestrate_disk_replaced_sectors": ("Sectors that the disk has replaced", DISK_LABELS),
+    "orchestrate_disk_uncorrected_errors": ("Errors that the disk could not correct", DISK_LABELS),
+    "orchestrate_disk_wear_ratio": ("Part of an SSD's rated writes that is used", DISK_LABELS),
+    "orchestrate_raid_missing_disks": ("Disks that an md array lacks", (*NODE_LABELS, "array")),
+    "orchestrate_ups_on_battery": ("1 while the power has failed", ("cluster",)),
+    "orchestrate_ups_charge_ratio": ("Charge of the UPS's battery, 0 to 1", ("cluster",)),
+    "orchestrate_ups_runtime_seconds": ("For how long that battery would last", ("cluster",)),
     "orchestrate_alarms": ("Number of raised alarms", ("cluster", "severity")),
     "orchestrate_alarm": ("1 for each raised alarm", ("cluster", "alarm", "about", "severity")),
+}
+GAUGES_OF_FIGURES = {
+    # a list in `ClusterSnapshot.figures`, and the key of the value in its rows, which also have the labels. "": always 1
+    "orchestrate_disk_health": ("disks", ""),
+    "orchestrate_disk_temperature_celsius": ("disks", "celsius"),
+    "orchestrate_disk_unreadable_sectors": ("disks", "unreadable_sectors"),
+    "orchestrate_disk_replaced_sectors": ("disks", "replaced_sectors"),
+    "orchestrate_disk_uncorrected_errors": ("disks", "uncorrected_errors"),
+    "orchestrate_disk_wear_ratio": ("disks", "wear"),
+    "orchestrate_raid_missing_disks": ("arrays", "missing"),
+    "orchestrate_ups_on_battery": ("ups", "on_battery"),
+    "orchestrate_ups_charge_ratio": ("ups", "charge"),
+    "orchestrate_ups_runtime_seconds": ("ups", "seconds_left"),
 }
 COUNTERS: dict[str, str] = {
     # `ClusterSnapshot.counts` by name; each is exported as orchestrate_NAME_total{cluster}. A name not listed has only
@@ -323,6 +350,7 @@ def add_snapshot_samples(families: MetricCollector, shown: PublishedSnapshot) ->
         families.add_gauge_sample("orchestrate_verify_timestamp_seconds", found.at, snapshot.cluster, found.resource)
         families.add_gauge_sample("orchestrate_verify_different_blocks", found.blocks, snapshot.cluster, found.resource)
     _add_readiness_samples(families, shown)
+    _add_figure_samples(families, snapshot)
     for severity in Severity:
         families.add_gauge_sample(
             "orchestrate_alarms",
@@ -336,6 +364,13 @@ def add_snapshot_samples(families: MetricCollector, shown: PublishedSnapshot) ->
         )
     for name, total in snapshot.counts.items():
         families.add_counter_sample(name, total, snapshot.cluster)
+
+
+def _add_figure_samples(families: MetricCollector, snapshot: ClusterSnapshot) -> None:
+    for name, (subject, key) in GAUGES_OF_FIGURES.items():
+        for row in rows if isinstance(rows := snapshot.figures.get(subject), list) else ():
+            labels = (row[label] for label in GAUGES[name][1][1:])
+            families.add_gauge_sample(name, row[key] if key else 1, snapshot.cluster, *labels)
 
 
 def _add_readiness_samples(families: MetricCollector, shown: PublishedSnapshot) -> None:

@@ -1,0 +1,1 @@
+"""Judges what a UPS says, and decides when the pair stops for it and serves again."""
