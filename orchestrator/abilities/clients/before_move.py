@@ -8,6 +8,7 @@ from attrs import frozen
 
 from orchestrator.abilities.clients.look import NFS, SMB, clients_script, parse_clients
 from orchestrator.config.service import ServiceSection
+from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.printable import printable
 from states.model.distributions import all_unit_names
 
@@ -53,7 +54,9 @@ def parse_open_files(text: str, section: ServiceSection) -> OpenFiles:
         if is_inside and one.session.protocol in protocols and one.path not in found.folders.values():
             key = one.session.protocol, one.path.removeprefix(top), one.session.who
             once.setdefault(key, OpenFile(*key, one.locked))
-    unread = {one.protocol for one in found.unasked} if found.real_mounts else protocols
+    unread = {one.protocol for one in found.unasked} if found.real_mounts else set(protocols)
+    if OutputSections.parse(text).get("smb") is None:  # its unit runs, but no smbd was found
+        unread.add(SMB)
     files = sorted(once.values(), key=lambda one: (not one.locked, one.protocol != SMB, one.path, one.client))
     return OpenFiles(tuple(files), tuple(one for one in protocols if one in unread))
 
