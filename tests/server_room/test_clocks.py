@@ -1,6 +1,5 @@
 """Which clock is wrong, and what a supervisor does meanwhile."""
 
-import json
 import time
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -13,13 +12,14 @@ from fixtures.local_transport import LocalTransport
 from fixtures.obedient.terminal import EPOCH
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import ServiceStack, service_config
-from fixtures.sim.layers.stage import play
+from fixtures.sim.layers.stack import SimStack
+from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.supervising import NAME, Watchman
 from fixtures.sim.transport import SimTransport
 from fixtures.situations import ONE, OTHER
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.probes.clocks import wary_of_clocks
+from orchestrator.probes.clocks import CLOCKS, wary_of_clocks
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.run.journal import Journal
 from orchestrator.supervisor.daemon import create_routine_listeners
@@ -29,10 +29,8 @@ from states.health.clocks import DOUBT_SECONDS, ClockRecord, NodeClock, find_clo
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem
 from states.model.state_enums import Node
-from tests.sim import test_same_problems
-from tests.sim.test_same_problems import LAYOUTS
 
-on_pair = test_same_problems.on_pair
+LAYOUTS = {"one node serves": (service_config, ServiceStack), "both serve": (stack_config, SimStack)}
 YEAR, BOOTED = 365 * 86400, 1_700_000_000
 
 
@@ -117,25 +115,38 @@ def marked(world):
 
 @pytest.mark.long
 @pytest.mark.parametrize("layout", LAYOUTS)
-def test_a_jump_is_named_and_told_to_both_guards_until_it_is_corrected(on_pair, layout):
-    async def act(pair):
-        world = pair.scene.world
-        give_clocks(world)
+def test_a_jump_is_named_and_told_to_both_guards_until_it_is_corrected(tmp_path, layout):
+    async def act(world, remote, told):
         await sleep(40)
-        findings = json.loads((await pair.type("check", "--json")).out)
-        assert [one["weight"] for one in findings if one["code"] == "no-time-sync"] == ["note"] * 2
-        assert (pair.told.snapshots[-1].alarms, marked(world)) == ((), [False, False])
+        checked = await CLOCKS.ask(Question(remote, told.snapshots[-1].facts, EPOCH + world.now(), thorough=True))
+        assert [(one.code, one.severity.weight) for one in checked.problems] == [("no-time-sync", "note")] * 2
+        assert (told.snapshots[-1].alarms, marked(world)) == ((), [False, False])
         world.machines[1].epoch += YEAR
         await sleep(60)
-        (alarm,) = pair.told.snapshots[-1].alarms
+        (alarm,) = told.snapshots[-1].alarms
         assert alarm.what == f"the time on {OTHER} is wrong. Backups and verifies are paused"
         assert f"the clock of {OTHER} was set forward by 365 d" in alarm.evidence
         assert marked(world) == [True, True]
         world.machines[1].epoch -= YEAR
         await sleep(60)
-        assert (pair.told.snapshots[-1].alarms, marked(world)) == ((), [False, False])
+        assert (told.snapshots[-1].alarms, marked(world)) == ((), [False, False])
 
-    on_pair(layout, act)
+    async def live(scene):
+        await scene.brought_up()
+        world = scene.world
+        give_clocks(world)
+        remote = NodeScriptRunner(world.config, SimTransport(world, NAME), world.now)
+        with Journal(tmp_path / "verify.jsonl", world.now) as journal:
+            more = create_routine_listeners(remote, journal, NAME, lambda: EPOCH + world.now(), Mock())
+            watchman = Watchman(scene, tmp_path, more=more)
+            async with anyio.create_task_group() as group:
+                group.start_soon(watchman.run)
+                await act(world, remote, watchman.told)
+                watchman.kill()
+
+    make_config, stack = LAYOUTS[layout]
+    config = evolve(make_config(), supervise=SuperviseSection(policy="observe", sweep=10, look_every=60))
+    assert not play(0, live, config, make=stack).unknown()
 
 
 def test_a_jump_of_the_supervisors_clock_starts_no_verify_and_makes_none_overdue(tmp_path):
