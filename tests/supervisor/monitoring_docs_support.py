@@ -13,9 +13,12 @@ ONLY_FOR_CHECK = re.compile(
     r"|connections/|shares/|discovery/|gfs2_cache/|preparation/"
 )
 WEAK_SET_UPS = {
+    "handler-missing",
     "mount-top-open",
+    "risky-setting",
     "shares-untried",
     "thin-pool-small",
+    "updates-not-held",
     "witness-depends-on-node",
     "witness-forgets-keys",
     "weak-watchdog",
