@@ -98,7 +98,7 @@ class NodePrograms:
                 "restored": self.restored,
             }
         if more.get("kind") == "backup":
-            self.record = evolve(self.record, backup=GoodBackup(more["at"], node, 1, 1, 1, 1))
+            self.record = evolve(self.record, backup=GoodBackup(more["at"], node, 1, 1, 1, 1), storing_on="")
         self.restored = STORED if more.get("kind") == "restore" else self.restored
         return {"pair": "", "files": {}, "keeper": 99999, "pid": 99999}
 
