@@ -133,7 +133,7 @@ class NodePrograms:
                 (view.ConsistentView, "folder", "/run"),
                 (validate_versions, "_served_resources", lambda _: ["r0"]),
                 (history, "load", lambda path: common.load(path)),  # noqa: PLW0108 - the terminal replaces it
-                (share_lines, "stopping_lines", lambda _: ()),
+                (share_lines, "stopping_lines", lambda *_: ()),
                 (vfs_modules, "shadow_copy_lines", lambda *_: ()),
                 (start, "_config_files", lambda _: {}),
                 (BackupNodes, "call", method(self.backup_program)),
