@@ -74,6 +74,10 @@ NODE_PARTS: dict[str, tuple[NodePart, ...]] = {
         P("AUDIT_FOLDER", "/var/log/orchestrate-audit", "who has changed, moved or deleted which file. Only root can read it"),
         P("FREE_ROOM_PROGRAM", "/usr/local/lib/orchestrate-free-room", "tells SMB clients the room that is left before writes are stopped"),
     ),
+    "shares, exports or GFS2, and apt": (
+        P("APT_SETTINGS", "/etc/apt/apt.conf.d/52orchestrate", "keeps unattended-upgrades from restarting the pair's daemons"),
+        P("NEEDRESTART_SETTINGS", "/etc/needrestart/conf.d/orchestrate.conf", "the same for needrestart"),
+    ),
     "a job, while it runs": (
         P("BACKUP_UNIT", "orchestrate-KIND-TIME", "a backup or its restore. It has no file"),
         P("DRILL_UNIT", "orchestrate-drill", "holds up the next boot of the node that a drill crashes, and removes itself"),

@@ -77,8 +77,9 @@ def steps(page=ONE_SERVES):
 
 
 @contextmanager
-def blank_office(folder, disk):
-    with booted(folder / "lab", LabSpec(flavour="office-blank", disk=parse_size(disk), used=True, client=True)) as lab:
+def blank_office(folder, disk, **more):
+    spec = LabSpec(flavour="office-blank", disk=parse_size(disk), used=True, client=True, **more)
+    with booted(folder / "lab", spec) as lab:
         made = Cluster(lab, folder, at=folder / "cluster.toml")
         write_ssh_config(lab, folder, "10.99.0.11", "10.99.0.12")
         lab.run(

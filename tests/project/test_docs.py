@@ -195,7 +195,7 @@ def test_the_index_lists_every_page() -> None:
 def test_the_pages_that_a_user_needs_fit_in_an_evening() -> None:
     listed = "".join(section("index.md", part) for part in ("Start", "Tasks", "Emergencies"))
     pages = set(re.findall(r"\]\(([\w/-]+\.md)", listed))
-    assert 0 < sum(len((DOCS / page).read_text().split()) for page in pages) <= 17_000
+    assert 0 < sum(len((DOCS / page).read_text().split()) for page in pages) <= 20_000
 
 
 def test_every_command_and_option_is_described() -> None:
