@@ -35,7 +35,7 @@ look_node() {
 		esac
 		printf '%s\n' "$unit"
 	done
-	[ ! -e "$STATE/waiting-updates" ] || { say updates; copy "$STATE/waiting-updates"; }
+	[ ! -e $WAITING_UPDATES_FILE ] || { say updates; copy $WAITING_UPDATES_FILE; }
 	look_firewall
 }
 

@@ -28,6 +28,7 @@ RECORD_PATHS = {
     "TICKET_FILE": f"{RUN}/ticket",  # .RESOURCE; until this copy may lack a confirmed write
     "ASKED_FILE": f"{RUN}/asked",  # .NODE: TIME CALLER...; until that node is off or back
     "FAILED_FILE": f"{RUN}/failed",  # .NODE: why the last try failed; as ASKED_FILE
+    "LAST_FENCE_FILE": f"{RUN}/last-fence",  # lines with what was seen, then switched|found NODE TIME; until the next fence
     "OFF_FILE": f"{RUN}/off",  # .NODE: TIME; until that node is seen again
     "POWER_ASKED_FILE": f"{RUN}/power-asked",  # the uptime at which the peer was not found off; until the next ticket
     "PROMOTING_FILE": f"{RUN}/promoting",  # .RESOURCE: PID; while that step promotes without the peer
@@ -64,6 +65,7 @@ RECORD_PATHS = {
     "LAST_DIR": f"{STATE}/last",  # /WORK: the seconds since the epoch at which that routine work last succeeded
     "BACKUPS_FILE": f"{STATE}/backups",  # JSON with the last backup, the last trial restore, and their failures
     "BACKUP_JOB_DIR": f"{RUN}/backup-job",  # /state: PID JSON of the last backup or restore; /lock: held while it runs
+    "UNDECIDED_FILE": f"{STATE}/ransomware/undecided",  # empty; while the last version before ransomware is kept
     # Samba on both nodes
     "SMBD_SILENT_FILE": f"{RUN}/smbd-silent",  # the PID of an smbd that has not answered; until one answers
     "CTDB_SILENT_FILE": f"{RUN}/ctdb-silent",  # UPTIME PID:SLEEPS of a ctdbd that did not answer; until the next one
@@ -92,5 +94,6 @@ RECORD_PATHS = {
     "DRILL_FILE": f"{STATE}/drill/last",  # the result of the last drill
     "SENT_ALARMS_FILE": f"{STATE}/sent-alarms",  # what the leading supervisor has sent; until `on_nodes` ends
     "INSTALLING_FILE": f"{STATE}/installing",  # a line of packages, a line of new units; until dpkg has finished them
+    "WAITING_UPDATES_FILE": f"{STATE}/waiting-updates",  # a package on each line, from apt; while updates are held back
     "UPLOAD_FILE": f"{STATE}/upload",  # an archive; until a step unpacks it
 }

@@ -11,6 +11,7 @@ from unittest import mock
 from attrs import evolve
 
 from fixtures.sim.layers.stage import NAMES
+from orchestrator.abilities.audit import samba_lines
 from orchestrator.abilities.backup import start
 from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
 from orchestrator.abilities.snapshots import view
@@ -64,7 +65,7 @@ class NodePrograms:
             self.versions.append(int(words[2]))
         elif word == "begin":
             return "\n".join((str(int(time.time())), *(f"1 {mount}" for mount in words)))
-        return {"thaw": "held /files\n1 2\n"}.get(word, "")
+        return {"thaw": "held /files\n1 2\n", "freed_bytes": str(79 * GIB)}.get(word, "")
 
     async def reports(self, _config, _transport, nodes):
         pool = PoolUse(200 * GIB, 100 * GIB, 10.0)
@@ -73,7 +74,9 @@ class NodePrograms:
             node: mock.Mock(report=evolve(report, node=node, pool=NamedPool(node, "pair/pool", pool))) for node in nodes
         }
 
-    async def versions_program(self, transport, node, _what, word, *_, writes=True, **__):
+    async def versions_program(self, transport, node, what, word, *_, writes=True, **__):
+        if what == "read its versions":
+            return [{"at": None, "kind": "file"}]
         await self.change(transport, node, word if writes else "compare")
         return [] if word == "delete" else {"counts": {"changed": 1}, "listed": [], "written_bytes": 1, "seen": 1}
 
@@ -134,6 +137,7 @@ class NodePrograms:
                 (validate_versions, "_served_resources", lambda _: ["r0"]),
                 (history, "load", lambda path: common.load(path)),  # noqa: PLW0108 - the terminal replaces it
                 (share_lines, "stopping_lines", lambda *_: ()),
+                (samba_lines, "is_audited", lambda *_: False),
                 (vfs_modules, "shadow_copy_lines", lambda *_: ()),
                 (start, "_config_files", lambda _: {}),
                 (BackupNodes, "call", method(self.backup_program)),

@@ -10,6 +10,6 @@ show_backup_job() {
 show_backups() {
 	local line
 	show_backup_job $BACKUP_JOB_DIR
-	[ ! -e /var/lib/orchestrate/ransomware/undecided ] || printf '==paused\n'
+	[ ! -e $UNDECIDED_FILE ] || printf '==paused\n'
 	[ ! -e $BACKUPS_FILE ] || { read -r line <$BACKUPS_FILE && printf '==record\n%s\n' "$line"; } || [ -r $BACKUPS_FILE ]
 }

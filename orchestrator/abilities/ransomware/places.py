@@ -5,11 +5,11 @@ from __future__ import annotations
 import hashlib
 from pathlib import Path
 
-from orchestrator.text.node_records import RUN, STATE
+from orchestrator.text.node_records import RECORD_PATHS, RUN, STATE
 
 FOLDER = Path(STATE, "ransomware")
 INCIDENTS_DIR = FOLDER / "incidents"  # /NAME: JSON; until 90 days after its end
-UNDECIDED_FILE = FOLDER / "undecided"  # empty; while a last good version is kept
+UNDECIDED_FILE = Path(RECORD_PATHS["UNDECIDED_FILE"])
 STANDING_FILE = FOLDER / "standing"  # empty; while an incident has not ended
 COMPARED_FILE = FOLDER / "compared"  # JSON: the newest version that was found undamaged
 SHARES_DIR = FOLDER / "shares"  # /NAME.conf: a part of smb.conf, while somebody is locked out or room is limited

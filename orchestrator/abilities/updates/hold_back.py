@@ -6,7 +6,7 @@ from __future__ import annotations
 from orchestrator.config import Config
 from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
 from orchestrator.remote_command import CommandEffect
-from orchestrator.text.node_records import STATE
+from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.model.distributions import DEBIAN, SAMBA_UNITS, all_unit_names
@@ -16,7 +16,7 @@ from states.model.remedy import UP, advise_repair
 
 UPDATES_NOT_HELD = ProblemKind("updates-not-held", Severity.NOTICE)
 SCRIPT = read_scripts("abilities/updates/hold_back.sh")
-WAITING_FILE = f"{STATE}/waiting-updates"
+WAITING_FILE = RECORD_PATHS["WAITING_UPDATES_FILE"]
 Daemons = tuple[tuple[str, ...], tuple[str, ...]]
 """Debian's packages whose installation restarts some daemons, and the units of these daemons."""
 

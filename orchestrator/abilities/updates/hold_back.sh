@@ -1,6 +1,4 @@
 # Writes and removes the settings that keep automatic updates away from the pair's daemons.
-APT_FOLDER=/etc/apt/apt.conf.d NEEDRESTART_FOLDER=/etc/needrestart/conf.d
-APT_SETTINGS=$APT_FOLDER/52orchestrate NEEDRESTART_SETTINGS=$NEEDRESTART_FOLDER/orchestrate.conf
 
 # apt does not start with half a file. Both programs silently skip a name that ends with a tilde.
 put_settings() { # PATH TEXT
@@ -8,10 +6,10 @@ put_settings() { # PATH TEXT
 }
 
 hold_back_updates() { # APT-TEXT NEEDRESTART-TEXT: also if the two programs are installed only later
-	[ -d $APT_FOLDER ] || return 0
+	[ -d "${APT_SETTINGS%/*}" ] || return 0
 	umask 022
-	[ -e "$STATE/waiting-updates" ] || { mkdir -p "$STATE" && true >"$STATE/waiting-updates"; } || return # a look shows it
-	mkdir -p $NEEDRESTART_FOLDER && put_settings $NEEDRESTART_SETTINGS "$2" && put_settings $APT_SETTINGS "$1"
+	[ -e $WAITING_UPDATES_FILE ] || { mkdir -p "$STATE" && true >$WAITING_UPDATES_FILE; } || return # a look shows it
+	mkdir -p "${NEEDRESTART_SETTINGS%/*}" && put_settings "$NEEDRESTART_SETTINGS" "$2" && put_settings "$APT_SETTINGS" "$1"
 }
 
-release_updates() { rm -f $APT_SETTINGS $NEEDRESTART_SETTINGS && rm -f "$STATE/waiting-updates"; }
+release_updates() { rm -f "$APT_SETTINGS" "$NEEDRESTART_SETTINGS" && rm -f $WAITING_UPDATES_FILE; }

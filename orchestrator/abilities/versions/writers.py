@@ -16,6 +16,7 @@ from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.store import mount_points, read_note, replace_file, run, sync_paths, unescape
 from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.text.node_parts import PLACES
+from orchestrator.text.read_shell_scripts import read_scripts
 
 READ_ONLY = "read only = yes\nwrite list =\n"
 EXPORT_TABLE = Path("/var/lib/nfs/etab")
@@ -60,7 +61,7 @@ def end_writing_sessions(mounts: Sequence[str]) -> list[str]:
 
 def install_free_room_program() -> None:
     """Write the program that tells Samba what `show_room` has noted."""
-    program, text = Path(PLACES["FREE_ROOM_PROGRAM"]), Path(__file__).with_name("free_room.sh").read_text()
+    program, text = Path(PLACES["FREE_ROOM_PROGRAM"]), read_scripts("abilities/versions/free_room.sh")
     if read_note(program) != text.strip():
         replace_file(program, text, durably=True)
     program.chmod(0o755)

@@ -18,6 +18,7 @@ from states.health.data_safety import CopiesState
 from states.health.serving_summary import list_names
 from states.model.job import JobKind
 from states.model.problem import Severity
+from states.model.span_format import format_span
 
 CAUSE_SECONDS = 3.0
 """A node that is lost so soon after the beginning is the cause."""
@@ -59,16 +60,6 @@ class Event:
 
     at: float
     words: str
-
-
-def format_span(seconds: float) -> str:
-    """Format a length of time in its two largest units."""
-    whole = round(seconds)
-    for large, size, small, part in (("d", 86400, "h", 3600), ("h", 3600, "min", 60), ("min", 60, "s", 1)):
-        if whole >= size:
-            rest = whole % size // part
-            return f"{whole // size} {large}{f' {rest} {small}' if rest else ''}"
-    return f"{whole} s" if whole else "less than 1 s"
 
 
 def format_availability(part: float) -> str:

@@ -16,7 +16,7 @@ LEAST_SECONDS_FOR_FORECAST = 3 * DAY_SECONDS
 MOST_NAMED = 3
 
 
-def format_span(seconds: float) -> str:
+def format_reach(seconds: float) -> str:
     """Format a reach in the largest unit of which it has two."""
     for unit, length in (("weeks", WEEK_SECONDS), ("days", DAY_SECONDS), ("hours", 3600)):
         if seconds >= 2 * length:
@@ -29,7 +29,7 @@ def describe_reach(reports: Sequence[GuardReport], now: float) -> str:
     having = [set(one.versions) for one in reports]
     if not (versions := set[int]().union(*having)):
         return ""
-    words = f"Versions reach back {format_span(now - min(versions))}"
+    words = f"Versions reach back {format_reach(now - min(versions))}"
     one_sided = len(versions - set.intersection(*having))
     return f"{words}. Only one node has {one_sided} of the {len(versions)}" if one_sided else words
 
@@ -48,7 +48,7 @@ def reach_problem(
     """Warn for a week after a version that cluster.toml asks for has given way, and from a week before the first one
     will."""
     advice = advise_decision("add room to the pools, or lower `keep_days` and `keep_weeks`", "versions-short")
-    asked = f"cluster.toml asks for {format_span(wanted_seconds)}"
+    asked = f"cluster.toml asks for {format_reach(wanted_seconds)}"
     lost = sorted(
         {at for one in reports for at, when in one.gave_way if now - when < WEEK_SECONDS and now - at < wanted_seconds}
     )
@@ -65,6 +65,6 @@ def reach_problem(
         spare = max(one.pool.use.bytes_above(Room.LOW), 0)
         if held > 0 and spare * reach / held < min(WEEK_SECONDS, wanted_seconds - WEEK_SECONDS - reach):
             what = f"the oldest versions will give way within a week, although {asked}"
-            seen = f"{format_span(reach)} take {format_size(held / 1024)} on {one.node}, and {format_size(spare / 1024)} are left"
+            seen = f"{format_reach(reach)} take {format_size(held / 1024)} on {one.node}, and {format_size(spare / 1024)} are left"
             return Problem(VERSIONS_SHORT, resource, what, seen, advice)
     return None

@@ -177,7 +177,7 @@ note_what_is_seen() { # in the background, and before the victim is off, which t
 
 record_cause() { # HOW: "switched", "found" if it was off already, or "confirmed" by a person, which the history has
 	local file line
-	[ "$1" != confirmed ] || { true >"$RUN/last-fence"; return; }
+	[ "$1" != confirmed ] || { true >$LAST_FENCE_FILE; return; }
 	[ "$1" != found ] || [ ! -e "$OFF_FILE.$victim" ] || return 0 # the fence before this one has the cause
 	read_clock
 	{
@@ -188,5 +188,5 @@ record_cause() { # HOW: "switched", "found" if it was off already, or "confirmed
 			[ -z "$tried_levels" ] || [ ! -r "$file" ] || while read -r line; do echo "$line"; done <"$file"
 		done
 		echo "$1 $victim $now" # the last line, so that a look knows a record that is whole
-	} >"$RUN/last-fence"
+	} >$LAST_FENCE_FILE
 }
