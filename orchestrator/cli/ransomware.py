@@ -34,7 +34,7 @@ from orchestrator.cli.versions import (
 )
 from orchestrator.config import Config
 from orchestrator.errors import StepFailedError
-from states.abilities.ransomware.incident import SPARED_SECONDS, Incident, last_good_version
+from states.abilities.ransomware.incident import SPARED_SECONDS, Incident, distinct_incidents, last_good_version
 from states.model.size_format import format_size
 
 Options = dict[str, Path | None]
@@ -91,7 +91,7 @@ def _incident_to_json(config: Config, pair: VersionedPair, incident: Incident) -
 
 
 def _describe(config: Config, pair: VersionedPair, standing: Sequence[Incident]) -> Iterator[str]:
-    for one in standing:
+    for one in distinct_incidents(standing):
         files, noticed, began = f"at least {one.count} files", format_time(one.noticed_at), format_time(one.began_at)
         if one.client is None:
             yield f"At {noticed}, {one.node} found {files} that have become unreadable since {began}."

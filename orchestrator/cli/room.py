@@ -56,7 +56,7 @@ def room(obj: dict[str, Path | None], path: str | None, since: float | None, now
     if as_json:
         click.echo(json.dumps({"file_systems": list(map(asdict, rooms)), "not_asked": unasked}))
         return 0
-    parts = [part for one in rooms for part in _parts_of(one, asks_growth=since is not None)]
+    parts = [part for one in rooms for part in _parts_of(one, asks_growth=since is not None, is_new=now)]
     parts += [f"{node} could not be asked, and may have other versions: {why}" for node, why in unasked.items()]
     click.echo("\n\n".join(parts))
     return 0
@@ -85,14 +85,16 @@ def _growth(amount: int | None) -> str:
     return "" if not amount else f"{'+' if amount > 0 else '-'}{_size(abs(amount))}"
 
 
-def _parts_of(found: Room, *, asks_growth: bool) -> Iterator[str]:
+def _parts_of(found: Room, *, asks_growth: bool, is_new: bool) -> Iterator[str]:
     total = found.total
     lines = [
         f"{printable(total.name)} has {_size(total.bytes)} in {total.files:,} {'file' if total.files == 1 else 'files'}."
         f" {_size(found.free_bytes)} of {_size(found.size_bytes)} are free."
     ]
     if found.at is not None:
-        lines.append(f"These are the figures of {format_time(found.at)}. For those of now, add --now.")
+        lines.append(
+            f"These are the figures of {format_time(found.at)}.{'' if is_new else ' For those of now, add --now.'}"
+        )
     if found.since is not None:
         lines.append(f"Growth since {format_time(found.since)}: {_growth(total.growth_bytes) or 'none'}")
     elif asks_growth or found.at is not None:

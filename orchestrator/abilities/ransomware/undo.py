@@ -57,11 +57,10 @@ class Undo:
 
     def plan(self, incidents: Sequence[Incident]) -> None:
         """A file that an interrupted restore has begun to write looks undamaged, so its plan counts, too."""
-        for incident in incidents:
-            if incident.client is None:
-                self._plan_by_comparison(incident)
-            else:
-                self._plan_by_touches(incident)
+        for incident in (one for one in incidents if one.client is not None):
+            self._plan_by_touches(incident)
+        if compared := [one for one in incidents if one.client is None]:
+            self._plan_by_comparison(min(compared, key=lambda one: one.began_at))
         begun = json.loads(read_note(self._unfinished_file) or "{}")
         self.sources |= {path: at for path, at in begun.items() if at in self.versions}
         self.kept = {path: why for path, why in self.kept.items() if path not in self.sources | self.leftovers}

@@ -110,6 +110,12 @@ def merge_incidents(copies: Iterable[Incident]) -> list[Incident]:
     return sorted(merged.values(), key=lambda one: one.noticed_at)
 
 
+def distinct_incidents(incidents: Sequence[Incident]) -> list[Incident]:
+    """Return one incident for each culprit, the one that began first. Both nodes can notice the same damage."""
+    by_start = sorted(incidents, key=lambda one: -one.began_at)
+    return list({(one.client and one.client.key, one.is_undecided): one for one in by_start}.values())
+
+
 def last_good_version(incident: Incident, versions: Sequence[int]) -> int | None:
     """Return the newest version from before the damage. If there is none, the oldest one has the most good files."""
     return max((at for at in versions if at <= incident.began_at), default=min(versions, default=None))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from states.abilities.ransomware.incident import Incident
+from states.abilities.ransomware.incident import Incident, distinct_incidents
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
 
@@ -28,7 +28,7 @@ def ransomware_problem(
     standing = [one for one in incidents if not one.ended_at]
     if not standing:
         return None
-    seen = "; ".join(dict.fromkeys(describe_incident(one, format_time) for one in standing))
+    seen = "; ".join(describe_incident(one, format_time) for one in distinct_incidents(standing))
     undecided = [one for one in standing if one.is_undecided]
     if not undecided:
         task = ManualTask(ManualTaskKind.DECIDE, "clean the infected machine, and give its user a new password")
