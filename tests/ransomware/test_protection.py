@@ -127,14 +127,14 @@ def test_slow_damage_adds_up_and_the_version_before_its_beginning_is_kept(office
     assert kept_versions(guard.incidents, office.versions) == {office.versions[0]}
 
 
-@pytest.mark.parametrize("count", [3, 30])
+@pytest.mark.parametrize("count", [3, 6])
 def test_the_last_version_gives_way_only_after_a_sample_of_the_present(office, guard, check, count):
     for name in office.fill()[:count]:
         overwrite(office, name)
     (at,) = office.versions
     assert not check.may_give_way(at, [at], 60)
     assert check.may_give_way(at, [at], 60)
-    assert kept_versions(guard.incidents, [at]) == ({at} if count == 30 else set())
+    assert kept_versions(guard.incidents, [at]) == ({at} if count == 6 else set())
 
 
 def test_damage_that_the_owner_has_accepted_is_not_found_again(office, guard, check):
@@ -149,3 +149,28 @@ def test_damage_that_the_owner_has_accepted_is_not_found_again(office, guard, ch
         office.take()
         check.turn(office.versions)
     assert (len(guard.incidents), check.baseline(office.versions)) == (1, office.versions[-1])
+
+
+def test_a_pool_that_fills_fast_is_sampled_while_older_versions_give_way(office, guard, check):
+    names = office.fill()
+    office.take()
+    for name in names[:6]:
+        overwrite(office, name)
+    assert check.may_give_way(office.versions[0], office.versions, 3600)
+    assert not guard.incidents
+    assert check.may_give_way(office.versions[0], office.versions, 10)
+    assert kept_versions(guard.incidents, office.versions) == {office.versions[1]}
+
+
+def test_doubtful_damage_does_not_add_up(office, guard, check):
+    names = office.fill(kinds=[".bin"])
+    check.turn(office.versions)
+    for name in names[:10]:
+        (office.now / name).write_bytes(b"%PDF-1.7 and text")
+    office.take()
+    check.turn(office.versions)
+    for name in names[:10]:
+        (office.now / name).write_bytes(b"\xff\0" * 9)
+    office.take()
+    check.turn(office.versions)
+    assert (check.compared.at, check.compared.suspects, guard.incidents) == (office.versions[-1], (), [])

@@ -246,3 +246,10 @@ def test_no_version_expires_by_a_clock_that_is_in_doubt(store, monkeypatch, caus
         one = guard.Guard(SETTINGS, ONE, store)
     assert turn(one, monkeypatch)["own_failure"] == ""
     store.remove.assert_not_called()
+
+
+def test_a_version_that_gives_way_while_it_is_mounted_is_no_fault(store, monkeypatch):
+    store.list_snapshots.return_value, store.active_versions.return_value = ([1], []), [1]
+    store.mount.side_effect, store.is_released.side_effect = NodeError("blkid: exit 2"), [False, True]
+    assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
+    store.mount.assert_called_once_with(1)

@@ -19,15 +19,17 @@ from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.background import Job
 from orchestrator.abilities.versions.places import on_node_program, version_folder
 from orchestrator.abilities.versions.store import mount_points, read_note, replace_file, run
-from states.abilities.ransomware.damage import ALARM_WEIGHT
+from states.abilities.ransomware.damage import ALARM_WEIGHT, LAST_CHANCE_WEIGHT, SURE
 from states.abilities.versions.room import DAY_SECONDS
 
 REST_FACTOR = 50
 """A whole comparison is followed by a rest of so many times its length, and of a day at most."""
 SUSPECT_SECONDS = 14 * DAY_SECONDS
-"""Damage adds up over so long."""
+"""Damage that is sure adds up over so long."""
 LEAST_SAMPLE_SECONDS, MOST_SAMPLE_SECONDS = 3.0, 120.0
-FRESH_SECONDS = 10.0
+HURRY_SECONDS = 60.0
+"""If the pool is full so soon, samples begin while older versions still give way."""
+FRESH_SECONDS = 3.0
 """A sample lets a version go for so long, or for as long as it took."""
 
 
@@ -100,7 +102,7 @@ class VersionCheck:
         if {str(version_folder(first, at)) for at in (old, new)} <= mount_points():
             suspects = self._suspects_with(answer["result"]["damaged"], old)
             if not self._raises_alarm(suspects):
-                self._note(Compared(new, suspects))
+                self._note(Compared(new, tuple(one for one in suspects if one[1] >= SURE)))
         else:
             self._comparing.rests_until = began
 
@@ -109,8 +111,8 @@ class VersionCheck:
         earlier = {one[0]: one for one in self.compared.suspects if one[2] > max(old - SUSPECT_SECONDS, decided)}
         return tuple(({path: (path, weight, old) for path, weight in damaged} | earlier).values())
 
-    def _raises_alarm(self, suspects: Sequence[tuple[str, float, int]]) -> bool:
-        if sum(weight for _, weight, _ in suspects) < ALARM_WEIGHT:
+    def _raises_alarm(self, suspects: Sequence[tuple[str, float, int]], enough: float = ALARM_WEIGHT) -> bool:
+        if sum(weight for _, weight, _ in suspects) < enough:
             return False
         if not self.protection.is_undecided:
             self.protection.raise_incident(min(at for _, _, at in suspects), [path for path, _, _ in suspects])
@@ -120,13 +122,13 @@ class VersionCheck:
         """Whether a version may be deleted for room now. If it may be the last good one, a sample of the present files
         is compared with it first. `seconds_left`: until the pool is full."""
         baseline = self.baseline(versions)
-        if baseline is None or at not in (baseline, max(versions)) or self.protection.is_undecided:
+        if baseline is None or self.protection.is_undecided or time.monotonic() < self._cleared_until.get(at, 0.0):
             return True
-        if time.monotonic() < self._cleared_until.get(at, 0.0):
-            return True
-        seconds = min(max(seconds_left / 4, LEAST_SAMPLE_SECONDS), MOST_SAMPLE_SECONDS)
-        self._sampling.start(lambda: self._sample(at, seconds))
-        return False
+        is_needed = at in (baseline, max(versions))
+        if is_needed or seconds_left < HURRY_SECONDS:
+            seconds = min(max(seconds_left / 2, LEAST_SAMPLE_SECONDS), MOST_SAMPLE_SECONDS)
+            self._sampling.start(lambda: self._sample(at if is_needed else baseline, seconds))
+        return not is_needed
 
     def _sample(self, at: int, seconds: float) -> None:
         began, mounts = time.monotonic(), self.protection.settings.mounts
@@ -134,7 +136,9 @@ class VersionCheck:
         try:
             if mounted:
                 tops = {one.name: (version_folder(one.name, at), Path(one.real_path)) for one in mounted}
-                self._raises_alarm(self._suspects_with(damage_up_to_alarm(tops, at, began + seconds), at))
+                suspects = self._suspects_with(damage_up_to_alarm(tops, at, began + seconds), at)
+                if not self._raises_alarm(suspects):
+                    self._raises_alarm([one for one in suspects if one[1] >= SURE and one[2] == at], LAST_CHANCE_WEIGHT)
             else:  # the pool of the node that serves fills in the same way, and that node tells what it finds
                 time.sleep(2 * seconds)
         finally:

@@ -416,7 +416,7 @@ class Guard:
             for at in kept:
                 attempt(store.activate_or_remove, at)
         for at in reversed([at for at in store.active_versions() if at in kept]):
-            attempt(store.mount, at)
+            attempt(self._mount_unless_released, at)
         self._report_at = 0.0
         for at in gone:
             with _patient_watchdog():
@@ -429,6 +429,13 @@ class Guard:
         self._report_at = 0.0
         if failures:
             raise failures[0]
+
+    def _mount_unless_released(self, at: int) -> None:
+        try:
+            self.store.mount(at)
+        except (NodeError, OSError):
+            if not self.store.is_released(at):  # it may have given way since it was listed
+                raise
 
     def _take(self) -> None:
         began = time.time()

@@ -18,6 +18,8 @@ TRAILER_BYTES = 4096
 SURE, LIKELY, HARMLESS = 1.0, 0.5, 0.0
 LARGE_BYTES, MOST_WEIGHT = 16 << 20, 4.0
 ALARM_WEIGHT = 20.0
+LAST_CHANCE_WEIGHT = 5.0
+"""Of sure damage, if the last version that has those files is about to give way."""
 BACKUP_BUNDLES = (".sparsebundle", ".backupbundle")
 """Time Machine rewrites the encrypted bands in these folders each hour."""
 
