@@ -14,6 +14,7 @@ from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
 from orchestrator.abilities.versions import probe as versions_probe
 from orchestrator.abilities.versions.reports import NodeAnswer
 from orchestrator.config.share import ShareSection
+from orchestrator.config.versions import VersionsSection
 from orchestrator.file_server.shares import trial
 from orchestrator.probes import all_probes
 from orchestrator.probes.probe import Question
@@ -100,7 +101,7 @@ def test_one_guard_does_not_speak_for_the_other(monkeypatch, alarm, first, is_ke
     answers = {**first, OTHER: NodeAnswer(GuardReport(OTHER), ())}
     monkeypatch.setattr(versions_probe, "read_reports", AsyncMock(return_value=answers))
     monkeypatch.setattr(versions_probe, "versioned_resource", lambda _: "r0")
-    config = SimpleNamespace(versions=SimpleNamespace(every_hours=1), storage_nodes=(ONE, OTHER))
+    config = SimpleNamespace(versions=VersionsSection(), storage_nodes=(ONE, OTHER))
     assert stays("versions", alarm, config=config) is is_kept
 
 
