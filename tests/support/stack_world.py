@@ -34,6 +34,7 @@ MOVED = (
     "/etc/lvm",
     "/etc/dlm",
     "/etc/samba",
+    "/etc/systemd/system/ctdb.service.d",
     "/etc/orchestrate",
     "/usr/local/sbin",
     "/usr/sbin",
