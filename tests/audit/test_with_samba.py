@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from fixtures.lab.system import wait_until
 from orchestrator.abilities.audit import places
 from orchestrator.abilities.audit.events import parse_samba_line
 from orchestrator.abilities.audit.owners_samba import OwnersSamba
@@ -87,7 +88,12 @@ def test_clients_see_the_room_before_a_stop(pair, tmp_path, monkeypatch):
 
 
 def test_a_silent_client_is_asked_within_a_minute(pair):
+    timers = []
+
+    def is_silent():  # until the last answer is acknowledged, the timer is that of a retransmission
+        timers.append(pair.first.run("ss -Htno state established sport 445").stdout)
+        return "timer:(keepalive," in timers[-1]
+
     with pair.session("anna", "word", share="described"):
-        timer = pair.first.run("ss -Htno state established sport 445").stdout
-    assert "timer:(keepalive," in timer
-    assert "119min" not in timer, timer
+        assert wait_until(is_silent, 30), timers[-1]
+    assert "119min" not in timers[-1], timers[-1]

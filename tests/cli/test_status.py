@@ -17,12 +17,12 @@ from states.model.state_enums import ConnectionState, Layer
 from tests.support.stack_cluster import ONE, OTHER, away, facts_of, loaded, with_layer
 
 
-def frozen(config: Config, said: str = "") -> ClusterFacts:
+def frozen(config: Config, said: str = "", since: float = 566.0) -> ClusterFacts:
     """One node waits until the other is off; both times are its own clock's."""
     seen = away(facts_of(config))
     node = seen.node(ONE).with_layer(LayerFact("mount opt", Layer.HUNG, "its lockspace is stopped", 570.0))
     node = node.with_side("r0", node.side("r0").changed(connection=ConnectionState.CONNECTING))
-    return seen.with_node(evolve(node, ended=600.0, fencing=(PendingFenceFact(OTHER, 566.0, said),)))
+    return seen.with_node(evolve(node, uptime=600.0, ended=600.0, fencing=(PendingFenceFact(OTHER, since, said),)))
 
 
 def drawn(config: Config, facts: ClusterFacts) -> str:
@@ -44,9 +44,10 @@ def test_what_hangs_and_who_waits_for_whom_is_said_with_the_time(tmp_path: Path)
     assert f"orchestrate fence-ack {OTHER}" in text
 
 
-def test_where_no_agent_failed_the_human_is_asked(tmp_path: Path) -> None:
+def test_where_no_agent_failed_the_human_is_asked_once_the_fence_is_overdue(tmp_path: Path) -> None:
     config = loaded(tmp_path)
-    text = drawn(config, frozen(config))
+    assert "Leave the power of both alone" in drawn(config, frozen(config))
+    text = drawn(config, frozen(config, since=400.0))
     assert text.endswith(f"type next: orchestrate fence {OTHER}\n")
 
 
