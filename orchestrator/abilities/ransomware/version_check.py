@@ -140,6 +140,6 @@ class VersionCheck:
                 if not self._raises_alarm(suspects):
                     self._raises_alarm([one for one in suspects if one[1] >= SURE and one[2] == at], LAST_CHANCE_WEIGHT)
             else:  # the pool of the node that serves fills in the same way, and that node tells what it finds
-                time.sleep(2 * seconds)
+                time.sleep(2 * seconds)  # time for its comparison, whose end this node cannot see
         finally:
             self._cleared_until = {at: time.monotonic() + max(FRESH_SECONDS, time.monotonic() - began)}

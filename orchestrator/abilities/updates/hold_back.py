@@ -48,6 +48,7 @@ def daemons_of(config: Config) -> Daemons:
 def render_apt_settings(packages: tuple[str, ...]) -> str:
     """Return the part of apt.conf. Its hooks note which of the packages `orchestrate update` would install, so that
     nothing has to ask apt later. They never fail."""
+    # A hook that fails makes apt fail, and the list of waiting updates is not worth that.
     note = (
         f"(LC_ALL=C apt-get --simulate upgrade --with-new-pkgs | grep -E '^Inst ({'|'.join(packages)}) ' | cut -d ' ' -f 2 "
         f">{WAITING_FILE}.new && mv {WAITING_FILE}.new {WAITING_FILE}) 2>/dev/null || true"
