@@ -48,7 +48,7 @@ def equip(pair, vault):
 def pair(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("week")
     with (
-        blank_office(folder, "1G", memory=1400) as made,  # with 700 MiB, restic does not fit beside corosync and ctdb
+        blank_office(folder, "1G") as made,
         containers(folder, ["vault"], network=made.lab.network) as (vault,),
         pytest.MonkeyPatch.context() as patch,
     ):

@@ -93,9 +93,9 @@ def listed_pattern(path: str) -> str:
 
 
 def limit_memory(restic: Restic, backup: dict[str, Any]) -> None:
-    """Make restic collect its garbage before it passes the cap that the manual states. The owner's own limit stays."""
+    """Make restic collect its garbage before it passes the cap that the manual states."""
     data = MEMORY_BYTES_PER_MIB * (sum(backup["bytes"].values()) >> 20)
-    restic.environment.setdefault("GOMEMLIMIT", str(BASE_MEMORY_BYTES + MEMORY_BYTES_PER_FILE * backup["files"] + data))
+    restic.limit_memory(BASE_MEMORY_BYTES + MEMORY_BYTES_PER_FILE * backup["files"] + data)
 
 
 def fetch_batches(

@@ -12,6 +12,7 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -25,6 +26,9 @@ from orchestrator.abilities.backup.on_node.files import PATH, run_tool
 
 MANIFEST_FORMAT = 1
 TAG = "orchestrate"
+MEMINFO = Path("/proc/meminfo")
+DEFAULT_ENVIRONMENT = {"PATH": PATH, "HOME": "/root", "RESTIC_PROGRESS_FPS": "0.5", "TMPDIR": "/var/tmp"}  # noqa: S108
+"""restic builds its packs in TMPDIR, as files without a name. Debian 13 has /tmp in memory."""
 OPEN_SECONDS, OPEN_RETRIES, END_SECONDS = 90, 3, 15
 NOT_FOUND, SOME_FILES_UNREAD = 127, 3
 TOO_LONG = "file name too long"
@@ -45,7 +49,16 @@ class Restic:
 
     def __init__(self, request: dict[str, Any]) -> None:
         self.request = request
-        self.environment = {"PATH": PATH, "HOME": "/root", "RESTIC_PROGRESS_FPS": "0.5", **request["environment"]}
+        self.environment = {**DEFAULT_ENVIRONMENT, **request["environment"]}
+        self.limit_memory()
+
+    def limit_memory(self, most_bytes: int = sys.maxsize) -> None:
+        """Make restic collect its garbage before it takes `most_bytes`, or half of the memory that is available now.
+        Go would let restic grow to twice its need, and a node without free memory stalls. The owner's limit stays."""
+        available = re.search(r"^MemAvailable: +(\d+) kB", MEMINFO.read_text(), re.MULTILINE)  # since Linux 3.14
+        if available:
+            most_bytes = min(most_bytes, int(available[1]) * 1024 // 2)
+        self.environment["GOMEMLIMIT"] = self.request["environment"].get("GOMEMLIMIT", str(most_bytes))
 
     def version(self) -> tuple[int, ...]:
         """Return restic's major and minor version, such as (0, 18)."""
