@@ -18,7 +18,7 @@ HEAD = """\
 def join_handler(*arbiter_files: str, settings: str = "") -> str:
     """Return the handler's script: the common files around those of one arbiter. The comments are left out, because
     every look reads the program."""
-    names = ("common", "power", "stop_locks", "shared_file_system", "service")
+    names = ("common", "power", "stop_locks", "flap", "shared_file_system", "service")
     common = (f"layers/fencing/handler/{name}.sh" for name in names)
     script = read_scripts(*common, *arbiter_files, "layers/fencing/handler/modes.sh")
     return HEAD + settings + strip_shell_comments(script)

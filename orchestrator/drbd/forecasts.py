@@ -32,11 +32,9 @@ def _pauses_where_both_serve(config: Config, drbd_seconds: float) -> dict[str, f
     """Return, for each node, how many seconds clients pause if that node is lost. The locks wait until corosync has
     lost the node and the node is fenced. The first node gets a head start, unless its power is off already."""
     recovery = JOURNAL_SECONDS + (CTDB_SECONDS if config.samba.clustering == "ctdb" else 0.0)
-    fenced = min(drbd_seconds, config.node_loss_seconds) + config.arbiter.seconds_to_answer
+    fenced = config.node_loss_seconds + config.arbiter.seconds_to_answer
     delays = {name: 0.0 if place else config.corosync.fence_delay for place, name in enumerate(config.storage_nodes)}
-    return {
-        name: max(config.node_loss_seconds, drbd_seconds, fenced + delay) + recovery for name, delay in delays.items()
-    }
+    return {name: max(drbd_seconds, fenced + delay) + recovery for name, delay in delays.items()}
 
 
 def losses_of_serving_nodes(config: Config, facts: ClusterFacts) -> list[Forecast]:

@@ -48,6 +48,14 @@ def test_a_cut_that_heals_by_itself_costs_at_most_one(seed: int) -> None:
     assert not found.harms, told(seed, found)
 
 
+@pytest.mark.parametrize("seed", range(6))
+def test_a_cut_that_only_drbd_has_noticed_costs_no_node(seed: int) -> None:
+    found = parting(seed, stack_config(token=10000), heals=True, heals_within=(6, 9))
+    assert any("world:notice" in line for line in found.trace), told(seed, found)
+    assert (found.on, found.lost, found.harms) == ((True, True), [], []), told(seed, found)
+    assert all(found.written), told(seed, found)
+
+
 def test_without_the_head_start_some_kill_each_other() -> None:
     """The test above can fail: nothing but the delay keeps two that shoot at once from both dying."""
     ends = [parting(seed, stack_config(fence_delay=0.0), mend=False).on for seed in range(12)]

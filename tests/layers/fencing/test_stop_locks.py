@@ -54,7 +54,7 @@ class Locks:
         return {path.parent.name: path.read_text() for path in self.root.glob("lockspaces/*/control")}
 
     def await_end(self):
-        until(self.calls)
+        until(lambda: "-m" in self.calls())
         with (self.fence.run / "stop-locks.lock").open() as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
         assert not self.is_paused()
@@ -65,6 +65,7 @@ def locks(fence):
     program = fence.root / "dlm_controld"
     program.symlink_to(shutil.which("cat"))
     fence.agent(BAD)
+    fence.script.write_text(fence.script.read_text().replace("RECONNECT_SECONDS=20", "RECONNECT_SECONDS=0"))
     with subprocess.Popen([program], stdin=subprocess.PIPE) as daemon:
         yield Locks(fence, daemon)
         daemon.kill()
@@ -80,19 +81,25 @@ def test_a_fence_stops_only_the_lockspaces_that_have_the_victim(fence, locks):
 
 def test_without_a_fence_they_stop_when_corosync_has_lost_the_node(fence, locks):
     fence.drbd()
-    until(lambda: locks.calls().count("-g") > 1)
+    until(lambda: locks.calls().count("-g") > 2)
     assert (locks.is_paused(), locks.stopped()) == (True, {})
     locks.status("left")
     locks.await_end()
     assert locks.stopped() == {"shared": "0\n"}
 
 
-def test_nothing_stops_if_a_link_comes_back(fence, locks):
+def test_nothing_stops_if_a_link_comes_back_until_it_fails_again(fence, locks):
     fence.drbd()
     until(locks.is_paused)
     locks.links(1)
-    locks.await_end()
+    until(lambda: not locks.is_paused())
+    asked = len(locks.calls())
+    until(lambda: locks.calls()[asked:].count("-m") > 1)
     assert not locks.stopped()
+    locks.links(0)
+    locks.status("left")
+    locks.await_end()
+    assert locks.stopped() == {"shared": "0\n"}
 
 
 @pytest.mark.parametrize("links", [(1,), (0, 1), ()])
@@ -100,7 +107,7 @@ def test_an_agents_word_is_not_enough_while_corosync_may_reach_the_node(fence, l
     fence.agent(GOOD)
     locks.links(*links)
     assert fence.drbd().wait() == 7
-    until(lambda: len(locks.calls()) > 2)
+    until(lambda: locks.calls().count("-m") > 2)
     assert (locks.is_paused(), locks.stopped()) == (False, {})
     locks.links(0, 0)
     locks.await_end()
@@ -109,7 +116,7 @@ def test_an_agents_word_is_not_enough_while_corosync_may_reach_the_node(fence, l
 
 def test_the_daemon_continues_if_the_handler_is_terminated(fence, locks):
     handler = fence.drbd()
-    until(lambda: "-g" in locks.calls())
+    until(lambda: locks.calls().count("-g") > 1)  # the first one is the handler's own
     os.killpg(handler.pid, signal.SIGTERM)
     locks.await_end()
     assert not locks.stopped()

@@ -119,6 +119,10 @@ say_peer_is_spared() { echo "$victim was Secondary and had no disk, so $DRBD_RES
 
 # -- whether the victim answers ----------------------------------------------------------------------------------------
 
+is_connected() { # RESOURCE
+	case $(timeout 5 drbdadm cstate "$1" 2>/dev/null) in Connected* | *Sync* | WFBit* | Verify*) ;; *) return 1 ;; esac
+}
+
 answers_ping() { # [drbd]: with that word only at DRBD's address, which is certain to be the victim's own
 	local node addresses
 	[ -r "$LISTS/+addresses" ] || return 1

@@ -86,7 +86,7 @@ run_agent() { # ACTION, in a subshell
 }
 
 ask_agent() { # ACTION: returns the agent's exit code. Only its last line is kept, which tells of the power switch
-	local output="$RUN/agent.$victim.$$" code line last_line=''
+	local output="$RUN/agent.$victim.$agent_pid_suffix.$$" code line last_line=''
 	[ "$device_timeout" != 0 ] || device_timeout=$(print_agent_settings | sum_timeouts "$1")
 	(run_agent "$1") >"$output" 2>&1
 	code=$?

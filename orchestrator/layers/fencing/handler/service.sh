@@ -1,10 +1,6 @@
 # Below a service, DRBD freezes a Primary that has lost its peer, until `mode_service` exits. The arbiter decides when.
 ON_NODE=/etc/orchestrate/node
 
-is_connected() { # RESOURCE
-	case $(timeout 5 drbdadm cstate "$1" 2>/dev/null) in Connected* | *Sync* | WFBit* | Verify*) ;; *) return 1 ;; esac
-}
-
 await_disconnect() { # RESOURCE: DRBD refuses to mark a copy as Outdated until it has noticed that the link is dead
 	for _ in 1 2 3 4 5 6 7 8 9 10 11 12; do
 		is_connected "$1" || break

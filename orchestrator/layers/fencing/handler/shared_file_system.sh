@@ -56,7 +56,7 @@ release_locks() {
 }
 
 still_needs_fence() { # fails if DRBD has its peer again, and the lock manager does not wait for a fence
-	case $(timeout 5 drbdadm cstate "$DRBD_RESOURCE" 2>/dev/null) in Connected*) ;; *) return 0 ;; esac
+	is_connected "$DRBD_RESOURCE" || return 0
 	case $(timeout 2 dlm_tool status 2>/dev/null) in *"${NEWLINE}fence $victim_id "*) ;; *) return 1 ;; esac
 }
 
@@ -111,7 +111,7 @@ try_in_background() { # TIME DELAY: succeeds as soon as the victim is off. So a 
 }
 
 mode_drbd() {
-	local since began delay=0
+	local since began flap_end delay=0
 	if [ -n "${DRBD_PEER:-}" ]; then find_victim name "$DRBD_PEER"; else find_peer || exit 1; fi
 	orchestrate_promotes && is_known_off && exit 7
 	if peer_left_without_disk; then # if it was still a member, the lock manager has it fenced
@@ -122,10 +122,11 @@ mode_drbd() {
 	read_clock
 	since=$((now - 1000)) # DRBD notices a dead peer late, so the lock manager may have had it switched off already
 	stop_locks_in_background "$since"
-	[ "$victim_method" = manual ] || give_head_start "$since" "$victim_delay"
+	wait_out_flap "$since"
+	[ "$flap_end" != lost ] || [ "$victim_method" = manual ] || give_head_start "$since" "$victim_delay"
 	read_clock
 	began=$now
-	while still_needs_fence; do
+	while [ "$flap_end" != connected ] && still_needs_fence; do # a further loss gets a handler of its own
 		if lacks_majority "$began"; then
 			await_off "$since" 1 && { clear_request; exit 7; }
 		else

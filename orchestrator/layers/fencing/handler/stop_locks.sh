@@ -50,11 +50,13 @@ stop_locks_at_loss() { # TIME
 	local polls pid program
 	read -r pid _ </proc/self/stat && renice -n -20 -p "$pid" # a busy node must neither miss the moment, nor prolong the pause
 	polls=$(polls_until_loss)
-	has_lock_connection && await_dead_links "$polls" && has_lock_connection || return
-	read -r pid <"$DLM_PID" && read -r program <"/proc/$pid/comm" && [ "$program" = dlm_controld ] || return
-	trap : HUP INT TERM # these end only the subshell, so that dlm_controld always continues
-	kill -STOP "$pid" && (await_certain_loss "$polls" "$1" && stop_shared_lockspaces)
-	kill -CONT "$pid"
+	while has_lock_connection && await_dead_links "$polls" && has_lock_connection; do
+		read -r pid <"$DLM_PID" && read -r program <"/proc/$pid/comm" && [ "$program" = dlm_controld ] || return
+		trap : HUP INT TERM # these end only the subshell, so that dlm_controld always continues
+		kill -STOP "$pid" && (await_certain_loss "$polls" "$1" && stop_shared_lockspaces)
+		kill -CONT "$pid"
+		! corosync_links_are_down || return # a link that has come back can fail again before DRBD connects
+	done
 }
 
 stop_locks_in_background() { # TIME: the handlers of several resources take turns
