@@ -49,6 +49,7 @@ NODE_PARTS: dict[str, tuple[NodePart, ...]] = {
     "`[filesystem.NAME]`": (
         P("CACHE_UNIT", "orchestrate-gfs2-cache", "limits the files that both nodes cache"),
         P("CACHE_PROGRAM", "/etc/orchestrate/limit-gfs2-cache", "its program"),
+        P("LOCKING_DROP_IN", "/run/systemd/system/UNIT.service.d/orchestrate.conf", "makes systemd refuse to stop or restart corosync, dlm and lvmlockd by hand"),
     ),
     "ctdb": (
         P("CTDB_EVENT_SCRIPT", "/etc/ctdb/events/legacy/08.orchestrate.script", "checks that a node can serve"),
