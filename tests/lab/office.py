@@ -14,6 +14,7 @@ from fixtures.lab.system import wait_until
 from tests.lab.cluster import N1, N2, Cluster
 
 PATIENCE_SECONDS = 600
+ALERTS = '\n[supervise.alerts]\ncommand = ["sh", "-c", "cat >>/root/alerts; echo >>/root/alerts"]\n'
 WRITER = """
 import itertools, os, sys, time
 for number in itertools.count():
@@ -28,8 +29,8 @@ for number in itertools.count():
     time.sleep(0.5)
 """
 READER = """
-import json, pathlib
-paths = pathlib.Path("/srv/files").rglob("*-*")
+import json, pathlib, sys
+paths = pathlib.Path("/srv/files").rglob(f"{pathlib.Path(sys.argv[1]).name}-*")
 print(json.dumps({path.name: path.read_text() for path in paths if ".orchestrate" not in path.parts}))
 """
 
@@ -37,6 +38,17 @@ print(json.dumps({path.name: path.read_text() for path in paths if ".orchestrate
 def until(seen: Callable[[], bool], what: str, pause_seconds: float = 5) -> None:
     """Ask seldom, because each question goes through sudo and PAM on a node with one slow processor."""
     assert wait_until(seen, PATIENCE_SECONDS, pause_seconds), f"not seen within {PATIENCE_SECONDS} s: {what}"
+
+
+def alerts(pair):
+    """All that was sent, as text."""
+    return "".join(pair.both("cat /root/alerts 2>/dev/null").values())
+
+
+def raised_alerts(pair):
+    """Their names."""
+    sent = (one for line in alerts(pair).splitlines() if line for one in json.loads(line)["alerts"])
+    return {one["name"] for one in sent if one["status"] != "cleared"}
 
 
 @define
@@ -72,7 +84,7 @@ class Writer:
     def assert_nothing_is_lost(self, serving: str) -> None:
         """Read on the server, because the client has a cache."""
         wanted = self.confirmed()
-        read = self.pair.lab.run(serving, "python3", stdin=READER, check=True, timeout=PATIENCE_SECONDS)
+        read = self.pair.lab.run(serving, f"python3 - {self.mount}", stdin=READER, check=True, timeout=PATIENCE_SECONDS)
         found = json.loads(read.stdout)
         wrong = {name: found.get(name) for name in wanted if found.get(name) != name}
         assert not wrong, f"{len(wrong)} of {len(wanted)} confirmed files are wrong on {serving}: {wrong}"

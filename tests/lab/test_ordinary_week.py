@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import time
 
@@ -13,7 +12,7 @@ from fixtures.lab.layout import CLIENT
 from fixtures.torture.versioned_server import BACKUP, START_REPOSITORY
 from orchestrator.abilities.versions.paths import format_time
 from tests.lab.cluster import N1, N2
-from tests.lab.office import until
+from tests.lab.office import ALERTS, alerts, raised_alerts, until
 from tests.lab.ransomware_support import (
     DOCUMENTS,
     add_bob,
@@ -31,7 +30,6 @@ from tests.lab.working_day_support import type_and_succeed
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(5400)]
 HOWS = ("overwrite", "replace", "beginning")
-ALERTS = '\n[supervise.alerts]\ncommand = ["sh", "-c", "cat >>/root/alerts; echo >>/root/alerts"]\n'
 
 
 def equip(pair, vault):
@@ -67,11 +65,6 @@ def fill_to(pair, percent):
 
 def used_percent(pair):
     return int(pair.sh(serving(pair), "df --output=pcent /srv/files").split()[1].rstrip("%"))
-
-
-def alerts(pair):
-    """All that was sent, as text."""
-    return "".join(pair.both("cat /root/alerts 2>/dev/null").values())
 
 
 def until_whole(pair):
@@ -151,8 +144,7 @@ def test_the_working_week(pair):
         print(f"day {day}: {used_percent(pair)} % full, {len(listed(pair))} versions, {time.monotonic() - began:.0f} s")
         assert 70 <= used_percent(pair) <= 90
         assert alarms(pair) <= {"versions-short"}
-    codes = {one["name"] for line in alerts(pair).splitlines() if line for one in json.loads(line)["alerts"]}
-    assert codes <= {"versions-short"}
+    assert raised_alerts(pair) <= {"versions-short"}
     assert "given way" in run_well(pair, "versions", "list")
 
 

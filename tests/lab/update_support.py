@@ -31,19 +31,19 @@ UPDATES = "/var/local/updates"
 HOLD_APT = 'DPkg::Pre-Invoke { ": >/run/waiting; until [ -e /var/go-on ]; do sleep 1; done"; };'
 
 
-def offer_new_samba(pair):
-    """Returns the new version."""
-    old = pair.sh(N1, "dpkg-query -Wf '${Version}' samba").partition(":")[2]
+def offer_new_version(pair, package):
+    """With the other packages of its source, which has the same name. Returns the new version."""
+    old = pair.sh(N1, f"dpkg-query -Wf '${{Version}}' {package}").rpartition(":")[2]
     new = re.sub(r"\d$", lambda last: chr(ord(last[0]) + 1).replace(":", "a"), old)
     installed = pair.sh(N1, "dpkg-query -Wf '${db:Status-Status} ${source:Package} ${Package}.deb\n'")
-    debs = " ".join(re.findall(r"^installed samba (\S+)$", installed, re.MULTILINE))
+    debs = " ".join(re.findall(rf"^installed {package} (\S+)$", installed, re.MULTILINE))
     packed = pair.lab.run(N1, f"tar -cC {MIRROR} {debs} | base64", timeout=300, check=True).stdout
-    (folder := pair.folder / "repacked").mkdir()
+    (folder := pair.folder / f"repacked-{package}").mkdir()
     argv = ["sh", "-ec", REPACK, "sh", old, new]
     made = subprocess.run(argv, cwd=folder, input=base64.b64decode(packed), stdout=subprocess.PIPE, check=True).stdout
-    source = f"echo 'deb [trusted=yes] file:{UPDATES} ./' >>/etc/apt/sources.list"
+    source = f"echo 'deb [trusted=yes] file:{UPDATES}-{package} ./' >>/etc/apt/sources.list"
     for node in (N1, N2):
-        unpack = f"mkdir {UPDATES} && base64 -d | tar -xC {UPDATES} && {source} && sync"
+        unpack = f"mkdir {UPDATES}-{package} && base64 -d | tar -xC {UPDATES}-{package} && {source} && sync"
         pair.lab.run(node, unpack, stdin=base64.encodebytes(made).decode(), timeout=300, check=True)
     return new
 
@@ -62,7 +62,7 @@ def assert_colleague_cannot_disturb(pair):
 
 def update_while_a_client_writes(pair):
     """The client has the share at /mnt. Its writes may wait, and none may fail."""
-    version = offer_new_samba(pair)
+    version = offer_new_version(pair, "samba")
     pair.both("touch /run/reboot-required")
     pair.lab.run(CLIENT, "mkdir -p /mnt/month /month && mount --bind /mnt/month /month", timeout=300, check=True)
     since, boots = pair.sh(CLIENT, "date +%s").strip(), [pair.lab.boots(node) + 1 for node in (N1, N2)]
@@ -113,7 +113,7 @@ def follow_advice_until_none_is_left(pair):
 
 
 def cut_the_power_of_the_other_node_during_an_update(pair):
-    version = offer_new_samba(pair)
+    version = offer_new_version(pair, "samba")
     pair.lab.run(CLIENT, "mkdir -p /mnt/month /month && mount --bind /mnt/month /month", timeout=300, check=True)
     pair.both(f"echo '{HOLD_APT}' >/etc/apt/apt.conf.d/hold && sync")
     writer = Writer(pair, "/month")

@@ -1,0 +1,154 @@
+"""The small events of a server room, in the office and in both layouts, while a client writes."""
+
+from __future__ import annotations
+
+import os
+import signal
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from fixtures.lab.layout import CLIENT
+from tests.lab.cluster import N1, N2
+from tests.lab.office import ALERTS, Writer, alerts, raised_alerts, until
+from tests.lab.tutorial_support import BOTH_SERVE, ONE_SERVES, blank_office, steps, type_line, type_step
+from tests.lab.update_support import offer_new_version
+from tests.lab.versions_support import alarms, listed, run_well, serving, take
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+ALLOW_ALL_ORIGINS = """echo 'Unattended-Upgrade::Origins-Pattern { "origin=*"; };' >/etc/apt/apt.conf.d/60lab"""
+
+
+def interrupt_up_and_reboot(pair, condition):
+    """As soon as this shell command succeeds on the first node."""
+    with ThreadPoolExecutor() as threads:
+        typed = threads.submit(type_line, pair, "", "echo $$ >up.pid; orchestrate up --no-wait", {})
+        try:
+            pair.sh(N1, f"until {condition}; do sleep 0.5; done", timeout=900)
+        finally:
+            assert not typed.done(), typed.result()
+            os.killpg(int((pair.folder / "up.pid").read_text()), signal.SIGKILL)
+        list(threads.map(pair.lab.reboot, (N1, N2)))
+
+
+@pytest.fixture(scope="module", params=[BOTH_SERVE, ONE_SERVES])
+def pair(request, tmp_path_factory):
+    """Its first `up` is interrupted twice."""
+    folder = tmp_path_factory.mktemp("room")
+    with (
+        blank_office(folder, "512M", packages=("unattended-upgrades", "needrestart")) as made,
+        pytest.MonkeyPatch.context() as patch,
+    ):
+        patch.setenv("HOME", str(folder))
+        patch.setenv("XDG_STATE_HOME", str(folder))
+        type_step(made, steps(request.param)[0], patiently=False)
+        made.at.write_text(made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n") + ALERTS)
+        interrupt_up_and_reboot(made, "[ -e /etc/drbd.d/r0.res ]")
+        interrupt_up_and_reboot(made, "grep -qs ro:Primary /proc/drbd")
+        type_step(made, "".join(steps(request.param)[1:4]), patiently=False)
+        run_well(made, "up")
+        yield made
+
+
+@pytest.fixture
+def writer(pair):
+    """None of its writes may fail or be lost."""
+    since = pair.sh(CLIENT, "date +%s").strip()
+    name = f"w{since}"
+    pair.lab.run(CLIENT, f"mkdir /mnt/{name} && ln -s /mnt/{name} /{name}", check=True, timeout=300)
+    pair.both(": >/root/alerts")
+    made = Writer(pair, f"/{name}")
+    made.start()
+    yield made
+    made.longest_pause()
+    pair.sh(CLIENT, "pkill -f /run/writer.py")
+    made.assert_nothing_is_lost(serving(pair))
+    assert pair.sh(CLIENT, f"journalctl -q -S @{since} -t python3 -g {name}-") == ""
+
+
+def both_serve(pair):
+    return "[filesystem." in pair.at.read_text()
+
+
+def is_in_sync(pair):
+    assert [pair.lab.is_on(node) for node in (N1, N2)] == [True, True]
+    return all("cs:Connected" in said and "UpToDate/UpToDate" in said for said in pair.both("cat /proc/drbd").values())
+
+
+def flap_cable(pair, node, seconds):
+    pair.lab.cut(node, "repl")
+    time.sleep(seconds)  # the length of the fault
+    pair.lab.heal()
+
+
+def flap_interface(pair, node, seconds):
+    pair.sh(node, f"ifdown vec1; sleep {seconds}; ifup vec1")
+
+
+@pytest.mark.parametrize(("seconds", "times"), [(1, 10), (4, 4)])
+@pytest.mark.parametrize("flap", [flap_cable, flap_interface])
+def test_a_flap_fences_no_node(pair, writer, flap, seconds, times):
+    """DRBD's connection does not outlast the longer flaps."""
+    boots = [pair.lab.boots(node) for node in (N1, N2)]
+    pair.both("dmesg -C")
+    for number in range(times):
+        flap(pair, (N1, N2)[number % 2], seconds)
+        print(f"the client waited for {writer.longest_pause():.1f} s")
+        until(lambda: is_in_sync(pair), "both nodes are in sync")
+    losses = int(pair.sh(N1, "dmesg | grep -c 'Connection closed'"))
+    print(f"DRBD lost its connection {losses} times. Alerts: {raised_alerts(pair)}")
+    assert losses or seconds == 1
+    assert [pair.lab.boots(node) for node in (N1, N2)] == boots
+
+
+def test_the_copies_are_equal_after_the_flaps(pair):
+    run_well(pair, "verify")
+
+
+def daemons(pair):
+    return pair.both("systemctl show -p MainPID corosync dlm lvmlockd ctdb smbd")
+
+
+def test_automatic_updates_and_a_restart_of_corosync_disturb_no_client(pair, writer):
+    before, held = daemons(pair), ("samba", "corosync") if both_serve(pair) else ("samba",)
+    offered = {package: offer_new_version(pair, package) for package in (*held, "ipmitool")}
+    writer.longest_pause()
+    print(pair.both(f"{ALLOW_ALL_ORIGINS}; apt-get -qq update; NEEDRESTART_MODE=a unattended-upgrade -v | tail"))
+    for package, version in offered.items():
+        for said in pair.both(f"dpkg-query -W {package}").values():
+            assert (version in said) == (package not in held), said
+    status = pair.run("status").out
+    assert all(word in status for word in (*held, "orchestrate update")), status
+    if both_serve(pair):
+        for unit in ("corosync", "dlm", "lvmlockd"):
+            assert "Operation refused" in pair.sh(N1, f"systemctl restart {unit}")
+    print(f"the client waited for {writer.longest_pause():.1f} s")
+    assert (daemons(pair), raised_alerts(pair)) == (before, set())
+
+
+def test_a_wrong_clock_is_named_and_no_version_expires(pair):
+    before = {take(pair) for _ in range(3)}
+    pair.both(": >/root/alerts")
+    pair.sh(N2, "date -s '+1 year'")
+    try:
+        print(pair.run("versions", "take"))
+        until(lambda: raised_alerts(pair), "the alert")
+        assert alarms(pair) - {"versions-short"} == raised_alerts(pair) == {"clock-wrong"}
+        assert before <= {at for at, nodes in listed(pair).items() if nodes == [N1, N2]}
+    finally:
+        pair.sh(N2, "date -s '-1 year'")
+    until(lambda: "clock-wrong" not in alarms(pair), "the alarm has cleared")
+
+
+def test_a_link_that_stays_down_is_told_as_the_cause(pair, writer):
+    pair.sh(N1, "ip link set vec1 down")
+    print(f"the client waited for {writer.longest_pause():.1f} s")
+    assert [pair.lab.is_on(node) for node in (N1, N2)] == [True, not both_serve(pair)]
+    if both_serve(pair):
+        until(lambda: f"{N1} switched {N2} off" in alerts(pair), "the alert")
+        for said in (alerts(pair), pair.run("status").out, pair.run("history").out):
+            assert f"vec1 (10.98.0.11) was down on {N1}" in " ".join(said.split()), said
+    pair.sh(N1, "ip link set vec1 up")
+    pair.lab.up()
+    until(lambda: is_in_sync(pair), "both nodes are in sync")
