@@ -93,7 +93,7 @@ class HandshakeSide:
     `dirty` counts what its own bitmap marks, in KiB; None when nobody has looked. The on-disk bitmap of an 8.4 Primary
     is stale: take the kernel's own counter then. `reconnecting` is DRBD 9's: the kernel's
     connection object has been Connected before. It cannot be read from outside, so None is usual; it is then tried both
-    ways.
+    ways. `is_detached`: `disk` was not seen, but read from the metadata.
     """
 
     identifiers: Identifiers
@@ -104,6 +104,12 @@ class HandshakeSide:
     reconnecting: bool | None = None
     has_quorum: bool | None = None
     name: str = ""
+    is_detached: bool = False
+
+    @property
+    def may_attach_as_up_to_date(self) -> bool:
+        """Whether its Consistent is only a guess."""
+        return self.is_detached and self.disk is DiskState.CONSISTENT
 
     @property
     def crashed(self) -> bool:
@@ -128,7 +134,7 @@ class HandshakeSide:
             disk = DiskState.INCONSISTENT
         else:
             disk = DiskState.CONSISTENT if MetadataFlag.WAS_UP_TO_DATE in flags else DiskState.OUTDATED
-        return cls(identifiers, Role.SECONDARY, disk, dirty, discard, name=name)
+        return cls(identifiers, Role.SECONDARY, disk, dirty, discard, name=name, is_detached=True)
 
 
 @frozen

@@ -153,7 +153,8 @@ def decide_by_disk_states_9(view: KernelView, now: KernelOutcome) -> KernelOutco
     if mine == theirs or not (guessed or mended):
         return now
     winner = Winner.ME if mine > theirs else Winner.PEER
-    if {view.me.disk, view.peer.disk} == {DiskState.CONSISTENT, DiskState.UP_TO_DATE} and winner is not now.winner:
+    better, worse = (view.me, view.peer) if winner is Winner.ME else (view.peer, view.me)
+    if worse.may_attach_as_up_to_date and better.disk is DiskState.UP_TO_DATE and winner is not now.winner:
         raise MissingFact("whether a disk that was up to date attaches as Consistent or UpToDate")
     return now.with_changes("the disk states decide", winner=winner, if_failed=False)
 
@@ -281,7 +282,7 @@ def handle_missed_resync_end_9(view: KernelView, now: KernelOutcome) -> KernelOu
     if not now.rule.endswith("missed-finish") or now.winner is Winner.NOBODY:
         return now
     source = view.me if now.winner is Winner.ME else view.peer
-    if source.disk is DiskState.CONSISTENT:
+    if source.may_attach_as_up_to_date:
         raise MissingFact(f"whether {source.name} attaches as Consistent or UpToDate")
     if source.disk is DiskState.UP_TO_DATE:
         return now
