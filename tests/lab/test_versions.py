@@ -257,8 +257,11 @@ def test_the_power_of_the_freezing_node_is_cut_during_a_take(pair):
     until(lambda: "_new" not in "".join(pair.both("lvs").values()), "the unfinished snapshots are removed")
 
 
-def test_a_pool_whose_check_fails_only_during_the_boot_comes_back_by_itself(pair):
-    fails_at_boot = 'grep -q lvm-activate /proc/self/cgroup && exit 64; exec /usr/sbin/thin_check "$@"'
+@pytest.mark.parametrize(
+    ("fault", "logged"), [("exit 64", "0 logical volume(s)"), ("kill -9 $PPID $$", "KILL")], ids=["error", "killed"]
+)
+def test_a_pool_whose_check_fails_only_during_the_boot_comes_back_by_itself(pair, fault, logged):
+    fails_at_boot = f'grep -q lvm-activate /proc/self/cgroup && {fault}; exec /usr/sbin/thin_check "$@"'
     pair.sh(N2, f"printf '#!/bin/sh\\n%s\\n' '{fails_at_boot}' >/root/check; chmod +x /root/check")
     pair.sh(N2, """echo 'global { thin_check_executable = "/root/check" }' >>/etc/lvm/lvmlocal.conf; sync""")
     pair.lab.power_off(N2)
@@ -266,7 +269,7 @@ def test_a_pool_whose_check_fails_only_during_the_boot_comes_back_by_itself(pair
     pair.lab.power_on(N2)
     until(lambda: "ds:UpToDate/UpToDate" in pair.sh(N1, "cat /proc/drbd"), "both are in sync")
     pair.sh(N2, "sed -i '$d' /etc/lvm/lvmlocal.conf")
-    assert "0 logical volume(s)" in pair.sh(N2, "journalctl -b -u lvm-activate-pair")
+    assert logged in pair.sh(N2, "journalctl -b -u lvm-activate-pair")
     until_whole(pair)
 
 

@@ -254,8 +254,15 @@ class VersionStore:
     def activate_volume(self) -> None:
         """Activate the volume as a boot does, which includes the check of the pool. A new disk has no such volume,
         which is no error."""
-        if self.volume in self._lvm("lvs", "--noheadings", "-o", "lv_full_name", "--select", "segtype=thin").split():
-            self._lvm("lvchange", "-qq", "--activate", "ay", self.volume)
+        pool = self._lvm("lvs", "--noheadings", "-o", "pool_lv", "--select", f'lv_full_name="{self.volume}"').strip()
+        if not pool:
+            return
+        # In the initramfs, udev kills a check after three minutes. LVM then refuses the pool while its parts are active.
+        for suffix in ("_tmeta", "_tdata"):
+            part = f"{self.volume.partition('/')[0]}/{pool}{suffix}"
+            if (device := ask_device(places.mapper_name(part))) is not None and not device.open_count:
+                self._lvm("lvchange", "-qq", "--activate", "n", part)
+        self._lvm("lvchange", "-qq", "--activate", "ay", self.volume)
 
     def activate(self, versions: Sequence[int]) -> None:
         """Activate the snapshots of these versions. A boot skips them, so that it reaches DRBD's volume sooner."""
