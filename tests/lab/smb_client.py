@@ -26,6 +26,8 @@ class SmbClient:
     lab: Lab
     address: str
     share: str
+    login: str = "%"
+    logins: int = 0
     answered: list[float] = field(factory=list)
     over: threading.Event = field(factory=threading.Event)
 
@@ -38,7 +40,7 @@ class SmbClient:
             "smbclient",
             "-s",
             "/dev/null",
-            "-U%",
+            f"-U{self.login}",
             "-p",
             "445",
             "-t",
@@ -46,6 +48,7 @@ class SmbClient:
             f"//{self.address}/{self.share}",
         ]
         while not self.over.wait(2 * PACE_SECONDS):
+            self.logins += 1
             with (
                 subprocess.Popen(
                     argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0
@@ -73,9 +76,9 @@ class SmbClient:
 
 
 @contextmanager
-def writing_to(lab: Lab, address: str, share: str) -> Iterator[SmbClient]:
+def writing_to(lab: Lab, address: str, share: str, login: str = "%") -> Iterator[SmbClient]:
     """A client writes meanwhile. It has been answered before this begins, and after it ends."""
-    client = SmbClient(lab, address, share)
+    client = SmbClient(lab, address, share, login)
     thread = threading.Thread(target=client.run)
     thread.start()
     try:

@@ -11,10 +11,11 @@ import pytest
 from fixtures.clients.crowd import SHARE
 from fixtures.lab import LabSpec, notes
 from fixtures.lab.system import wait_until
-from tests.bench.shares import SMBCLIENT
+from tests.bench.shares import ADDRESS, PASSWORD, SMBCLIENT, USER
 from tests.bench.watching import PAIRS, healthy_pair, program_of_commit
 from tests.lab.cluster import N1, booted
 from tests.lab.service_events import other
+from tests.lab.smb_client import writing_to
 from tests.lab.witness_support import WitnessedPair
 
 pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
@@ -60,8 +61,11 @@ def test_a_file_server_keeps_its_daemons_and_its_user(tmp_path, layout):
         daemons, rights = pair.both(DAEMONS), pair.sh(pair.serving(), RIGHTS)
         assert "security.NTACL" in rights
         pair.program = (sys.executable, "-m", "orchestrator")
-        assert pair.up("--json", timeout=900).json()["steps_sent"] > 0
-        assert wait_until(pair.ready, 300, 3), pair.run("status").out
+        with writing_to(pair.lab, ADDRESS, SHARE, f"{USER}%{PASSWORD}") as client:
+            assert pair.up("--json", timeout=900).json()["steps_sent"] > 0
+            assert wait_until(pair.ready, 300, 3), pair.run("status").out
+        print(f"the client's longest pause: {client.longest:.1f} s")
+        assert client.logins == 1
         assert pair.both(DAEMONS) == daemons
         if pair.sh(N1, "findmnt -nt gfs2"):
             assert {said.strip() for said in pair.both(NEW_CACHE_LIMIT).values()} == {"active"}

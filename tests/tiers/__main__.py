@@ -1,4 +1,4 @@
-"""`make test` and `make test-all`. Exit 0: all has passed. 1: something has failed. 130: stopped."""
+"""`make test`, `make test-all` and `make release-check`. Exit 0: all has passed. 1: something has failed. 130: stopped."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from typing import TypeVar
 import click
 
 from fixtures.lab import kernel
+from orchestrator.commit import source_commit
 from tests.tiers import fast_kernel
 from tests.tiers.choice import ROOT, TEST, TEST_ALL
 from tests.tiers.jobs import (
@@ -28,6 +29,7 @@ from tests.tiers.jobs import (
     collect,
     is_chosen,
     jobs_of,
+    release_jobs,
 )
 from tests.tiers.record import Record, fingerprint
 from tests.tiers.runner import Runner, wait_for
@@ -65,9 +67,8 @@ def short_tier(only: str, at_once: int, arguments: tuple[str, ...]) -> None:
     with ThreadPoolExecutor(at_once) as pool:
         running = [pool.submit(runner.run, LINT)] if is_chosen(LINT, _words(only)) else []
         jobs = _chosen([LINT, *_collected(TEST, arguments)], only)
-        if _part(jobs, KERNELS) and not os.environ.get(kernel.VARIABLE):
-            os.environ[kernel.VARIABLE], reason = fast_kernel.choose()
-            click.echo(reason)
+        if _part(jobs, KERNELS):
+            _choose_kernel()
         idle = [job for job in jobs if job.in_idle_time]
         running += [pool.submit(runner.run, job) for job in _part(jobs, NO_KERNELS) if job not in (LINT, *idle)]
         wait_for(running)
@@ -104,6 +105,27 @@ def long_tier(only: str, at_once: int, labs: int, state: Path, show: bool, argum
     sys.exit(code)
 
 
+@main.command("release-check")
+@click.option("--state", type=click.Path(path_type=Path), default=RUNS / "release.jsonl", help="Keeps the results.")
+@click.option("--show", is_flag=True, help="Run nothing, and say what has failed and what is left.")
+def release_check(state: Path, show: bool) -> None:
+    """What a release needs beside `make test`. It goes on where the last run on the same commit has ended."""
+    commit = source_commit()
+    if not commit or commit.endswith("-dirty"):
+        raise click.ClickException("the release check judges one commit. Commit your changes first")
+    state.parent.mkdir(parents=True, exist_ok=True)
+    record, jobs = Record(state, commit), release_jobs()
+    runner = _stoppable(Runner(RUNS / "release", record, record.results()))
+    if not show:
+        os.environ["CI"] = "true"  # a lab that cannot start then fails its job, instead of skipping it
+        click.echo(f"{sum(not runner.has_passed(job) for job in jobs)} of {len(jobs)} jobs will run.")
+        _choose_kernel()
+        runner.run_all(jobs, 1)
+    code, minutes = report(runner, jobs), sum(one.seconds for one in runner.results.values()) / 60
+    click.echo("To go on: make release-check" if code else f"{commit} has passed, in {minutes:.0f} min.")
+    sys.exit(code)
+
+
 def report(runner: Runner, chosen: Sequence[Job], every_job: Sequence[Job] = ()) -> int:
     """Print what has passed, has failed, and is left. Returns the exit code, for which only `chosen` counts."""
     jobs = every_job or chosen
@@ -118,6 +140,12 @@ def report(runner: Runner, chosen: Sequence[Job], every_job: Sequence[Job] = ())
     if all(map(runner.has_passed, chosen)):
         return 0
     return STOPPED if runner.stopped.is_set() else FAILED
+
+
+def _choose_kernel() -> None:
+    if not os.environ.get(kernel.VARIABLE):
+        os.environ[kernel.VARIABLE], reason = fast_kernel.choose()
+        click.echo(reason)
 
 
 def _stoppable(runner: Runner) -> Runner:

@@ -78,6 +78,13 @@ def jobs_of(tier: str, files: Mapping[str, Sequence[str]], arguments: Sequence[s
     return [*without_kernels, *on_kernels]
 
 
+def release_jobs() -> list[Job]:
+    """The jobs of `make release-check`."""
+    searches = [Job(module, SIM, (sys.executable, "-m", module)) for module in listed()["release-modules"]]
+    tests = [f"tests/{name}" for name in listed()["release-tests"]]
+    return searches + [Job(name, KERNELS, (*PYTEST, "-qs", *KEEP_LOGS_OF_FAILURES, name)) for name in tests]
+
+
 def is_chosen(job: Job, only: Sequence[str]) -> bool:
     """`only` has parts, folders and files. If it is empty, every job is chosen."""
     return not only or any(word == job.part or Path(job.name).is_relative_to(word) for word in only)

@@ -8,11 +8,14 @@ import re
 import signal
 import subprocess
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from fixtures.lab import LabError, unstable_kernel
+from tests.tiers import __main__ as program
 from tests.tiers import choice, fast_kernel
 from tests.tiers.__main__ import report
 from tests.tiers.choice import ROOT, TEST, TEST_ALL, TIERS, entries, tier_of
@@ -33,7 +36,9 @@ def functions_of(path: Path) -> dict[str, str]:
 
 def test_the_list_names_only_what_exists_and_names_it_once():
     assert len(entries()) == sum(len(choice.listed()[name]) for name in (*TIERS, choice.FIRST_CASE))
-    for entry in (*entries(), *(f"tests/{folder}" for folder in choice.listed()["start-first"])):
+    assert all(find_spec(module) for module in choice.listed()["release-modules"])
+    others = (*choice.listed()["start-first"], *choice.listed()["release-tests"])
+    for entry in (*entries(), *(f"tests/{name.partition('[')[0]}" for name in others)):
         file, _, function = entry.partition("::")
         assert (ROOT / file).exists(), f"tests/tiers.toml names {entry}"
         assert not function or entry in functions_of(ROOT / file), f"tests/tiers.toml names {entry}"
@@ -186,3 +191,19 @@ def test_make_test_takes_the_faster_kernel_only_if_it_is_known_and_boots(broken,
     name, said = fast_kernel.choose()
     assert name == chosen
     assert reason in said
+
+
+def test_the_release_check_goes_on_only_with_the_same_commit(tmp_path, monkeypatch):
+    scripts = {"first": f"echo ran >>{tmp_path}/runs", "second": f"test -e {tmp_path}/mended"}
+    monkeypatch.setattr(program, "release_jobs", lambda: [Job(n, KERNELS, ("sh", "-c", s)) for n, s in scripts.items()])
+    monkeypatch.setattr(program, "_stoppable", lambda runner: runner)
+    monkeypatch.chdir(tmp_path)
+
+    def check(commit):
+        monkeypatch.setattr(program, "source_commit", lambda: commit)
+        done = CliRunner().invoke(program.release_check, env={"CI": "", "ORCHESTRATE_KERNEL": "release"})
+        return done.exit_code, (tmp_path / "runs").read_text().count("ran")
+
+    assert check("1a") == (1, 1)
+    (tmp_path / "mended").touch()
+    assert [check(commit) for commit in ("1a", "1a-dirty", "2b")] == [(0, 1), (1, 1), (0, 2)]
