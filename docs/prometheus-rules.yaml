@@ -54,7 +54,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.alarm }}: {{ $labels.about }}"
-          description: What it means and what to type is in docs/alarms.md under {{ $labels.alarm }}; what was seen, `orchestrate status` says.
+          description: What it means and what to type is in docs/reference/alarms.md under {{ $labels.alarm }}; what was seen, `orchestrate status` says.
       - alert: OrchestrateAlarmWarning
         expr: orchestrate_alarm{severity="warning"} == 1
         for: 2m
@@ -62,7 +62,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.alarm }}: {{ $labels.about }}"
-          description: What it means and what to type is in docs/alarms.md under {{ $labels.alarm }}; what was seen, `orchestrate status` says.
+          description: What it means and what to type is in docs/reference/alarms.md under {{ $labels.alarm }}; what was seen, `orchestrate status` says.
 
   - name: orchestrate-states
     rules:
@@ -88,7 +88,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value | humanize1024 }}B of {{ $labels.name }} differ, and nobody copies them"
-          description: See `orchestrate status`. If the two are connected, docs/split-brain.md, `suspect`.
+          description: See `orchestrate status`. If the two are connected, docs/emergencies/split-brain.md, `suspect`.
       - alert: NodeLeftInMaintenance
         expr: orchestrate_node_maintenance == 1
         for: 8h

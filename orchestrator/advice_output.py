@@ -74,7 +74,7 @@ def advice_argv_for_scripts(advice: Advice, path: Path | None) -> list[str]:
 
 
 def advice_to_json(advice: Advice | None, path: Path | None) -> dict[str, object] | None:
-    """Return the advice as a document for --json; None if there is no advice. docs/advice.md describes the keys."""
+    """Return the advice as a document for --json; None if there is no advice. docs/reference/commands.md describes the keys."""
     if advice is None or advice == Advice():
         return None
     task = advice.first

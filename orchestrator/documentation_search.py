@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import re
+import tomllib
 from collections.abc import Iterator, Mapping
 from functools import cache
 from pathlib import Path
@@ -15,12 +16,13 @@ from attrs import frozen
 from states.model.layer_names import PLAIN_NAMES, plain_label
 from states.model.profiles import PROFILES
 
+MANUAL_FOLDER = Path(__file__).with_name("docs")
 HEADING = re.compile(r"^(#+) +(.+)$")
 GLOSSARY_PAGE = "words"
 """The page that says in one row each what a word or a message means."""
 COMMANDS_PAGE = "commands"
 DEFINING_PAGES, DEFINING_COLUMNS = (GLOSSARY_PAGE, "configuration"), ("**alarm**", "**layer**")
-LINK = re.compile(r"\[([^\]]+)\]\(([^)]*)\)")
+LINK = re.compile(r"\[((?:[^\[\]]|\[[^\[\]]*\])+)\]\(([^)]*)\)")
 
 WORDS_OF_NEWCOMERS = {
     "tutorial-debian": ("tutorial", "getting started"),
@@ -37,7 +39,7 @@ WORDS_OF_NEWCOMERS = {
     "shares": ("smb", "cifs", "permissions"),
     "a-node-has-failed": ("emergency", "server down", "node failed"),
 }
-"""The page that comes first for these words."""
+"""The page or part that comes first for these words."""
 
 STATES = re.compile(r"(?<!\S)(?:cs|ro|ds|(?:peer-)?(?:role|disk)|connection|replication):([A-Za-z/]+)")
 """The states in a line of /proc/drbd or of `drbdadm status`."""
@@ -52,26 +54,54 @@ class ManualExcerpt:
     text: str
 
 
+def page_paths() -> dict[str, str]:
+    """Every page's path below docs/ by its name, such as "reference/safety.md" for "safety"."""
+    # A page in a folder replaces the link at its former path.
+    files = (*MANUAL_FOLDER.glob("*.md"), *MANUAL_FOLDER.glob("*/*.md"))
+    return {file.stem: file.relative_to(MANUAL_FOLDER).as_posix() for file in files}
+
+
 def read_manual_pages() -> dict[str, str]:
-    """Every page's text by its name: "safety", "split-brain", "tutorial/index"."""
-    root = Path(__file__).with_name("docs")
-    files = (*root.glob("*.md"), root / "tutorial" / "index.md")
-    return {file.relative_to(root).with_suffix("").as_posix(): file.read_text("utf-8") for file in files}
+    """Every page's text by its name: "safety", "split-brain"."""
+    return {name: (MANUAL_FOLDER / path).read_text("utf-8") for name, path in page_paths().items()}
+
+
+@cache
+def read_topic_aliases() -> dict[str, dict[str, str]]:
+    """The tables of topic_aliases.toml."""
+    return tomllib.loads(Path(__file__).with_name("topic_aliases.toml").read_text("utf-8"))
+
+
+def find_page_or_part(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
+    """The page with this name or path, or the section that has this short name. Empty if there is neither."""
+    name = topic.lower().removeprefix("docs/").removesuffix(".md")
+    name = next((page for page, path in page_paths().items() if path == f"{name}.md"), name)
+    return _excerpt_at(read_topic_aliases()["parts"].get(name, name), known)
+
+
+def _excerpt_at(place: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
+    page, _, heading = place.partition("#")
+    if page not in known:
+        return ()
+    if not heading:
+        return (ManualExcerpt(page, "", known[page]),)
+    entries = _cached_page_entries(page, known[page])
+    return tuple(one.found for one in entries if not one.is_row and one.found.heading == heading)
 
 
 def read_attached_file(name: str) -> str | None:
     """A file for another program that comes with the pages. None if there is none of this name."""
     attached = name in ("grafana.json", "prometheus-rules.yaml")
-    return (Path(__file__).with_name("docs") / name).read_text("utf-8") if attached else None
+    return (MANUAL_FOLDER / name).read_text("utf-8") if attached else None
 
 
 def search_manual(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
     """Search the manual for a topic. A newcomer's word gives its page, and then the rows that define the word. For any
     other topic, see `_search_pages`."""
     word = " ".join(topic.lower().split())
-    for page in (name for name, words in WORDS_OF_NEWCOMERS.items() if word in words and name in known):
+    for page in (name for name, words in WORDS_OF_NEWCOMERS.items() if word in words):
         places = [place for name in sorted(known) for place in _cached_page_entries(name, known[name])]
-        return ManualExcerpt(page, "", known[page]), *(
+        return *find_page_or_part(page, known), *(
             one.found for one in _entries_with_name(word, places) if one.is_definition
         )
     return _search_pages(topic, known)
@@ -86,10 +116,8 @@ def _search_pages(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, 
     topic = " ".join(topic.split()).strip("`")
     if not topic:
         return ()
-    name = topic.removeprefix("docs/").removesuffix(".md").lower()
-    name = "tutorial/index" if name == "tutorial" else name
-    page = (ManualExcerpt(name, "", known[name]),) if name in known else ()
-    if page and name != topic.lower():
+    name, page = topic.lower(), find_page_or_part(topic, known)
+    if page and ("/" in name or name.endswith(".md")):
         return page
     places = [place for name in sorted(known) for place in _cached_page_entries(name, known[name])]
     states = [state for several in STATES.findall(topic) for state in several.split("/")]
@@ -112,6 +140,10 @@ def _search_pages(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, 
         return (*(one.found for one in named if one.is_definition), *page, *command)
     if named:
         return tuple(place.found for place in named)
+    return _excerpt_at(read_topic_aliases()["words"].get(name, ""), known) or _search_sentences(topic, places)
+
+
+def _search_sentences(topic: str, places: list[ManualEntry]) -> tuple[ManualExcerpt, ...]:
     words = _normalize_message(topic)
     said = [place for place in places if any(_matches_message(message, words) for message in place.messages)]
     if not said and len(words) > 1:

@@ -1,4 +1,4 @@
-"""The state machines as diagrams, drawn from the tables and from nothing else; docs/machines.md is made of these."""
+"""The state machines as diagrams, drawn from the tables and from nothing else; docs/internals/machines.md is made of these."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def as_dot(table: tuple[Row, ...], *, feared: bool = False) -> str:
 
 
 def machines_markdown_page() -> str:
-    """Render docs/machines.md, with the moves that a plan relies on."""
+    """Render docs/internals/machines.md, with the moves that a plan relies on."""
     parts = [
         "# State machines\n"
         "\n"

@@ -42,8 +42,8 @@ def complete_explain_topics(ctx: click.Context, _: click.Parameter, incomplete: 
     """Pages, and the names that stand in backticks at the beginning of a table's row: rules, alarms, words."""
     import re
 
-    from orchestrator.documentation_search import read_manual_pages
+    from orchestrator.documentation_search import read_manual_pages, read_topic_aliases
 
     known = read_manual_pages()
     names = {name for text in known.values() for name in re.findall(r"^\| `([a-z][\w-]+)`", text, re.MULTILINE)}
-    return sorted(name for name in {*known, *names} if name.startswith(incomplete))
+    return sorted(name for name in {*known, *read_topic_aliases()["parts"], *names} if name.startswith(incomplete))

@@ -17,9 +17,11 @@ from rich.text import Text
 from orchestrator.cli import completers
 from orchestrator.documentation_search import (
     ManualExcerpt,
+    page_paths,
     page_titles,
     read_attached_file,
     read_manual_pages,
+    read_topic_aliases,
     search_manual,
     unfold_tables,
 )
@@ -75,7 +77,7 @@ def explain(topic: tuple[str, ...], as_json: bool) -> int:
 
 
 def _excerpt_location(found: ManualExcerpt) -> str:
-    return f"docs/{found.page}.md" + (f", {found.heading}" if found.heading else "")
+    return f"docs/{page_paths()[found.page]}" + (f", {found.heading}" if found.heading else "")
 
 
 def print_or_page(lines: list[str]) -> None:
@@ -100,5 +102,6 @@ def render_excerpts(found: tuple[ManualExcerpt, ...], width: int) -> list[str]:
 
 
 def _known_topics(known: dict[str, str]) -> set[str]:
-    """Pages, and the words that begin a row of a table."""
-    return {word for text in known.values() for word in re.findall(r"^\| `([^`]+)`", text, re.MULTILINE)} | set(known)
+    """Pages, their parts, and the words that begin a row of a table."""
+    rows = {word for text in known.values() for word in re.findall(r"^\| `([^`]+)`", text, re.MULTILINE)}
+    return {*rows, *known, *read_topic_aliases()["parts"]}

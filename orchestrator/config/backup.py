@@ -34,17 +34,17 @@ S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
 @frozen
 class BackupSection:
-    """[backup]: Where and when the pair [backs itself up](backup.md), with restic."""
+    """[backup]: Where and when the pair [backs itself up](../guide/backup.md), with restic."""
 
     repository: str = field(default="", repr=False)  # a URL may have a password
     """As restic names it: `/FOLDER`, `sftp:USER@HOST:/FOLDER`, `rest:https://USER:PASSWORD@HOST/NAME` or
-    `s3:HOST/BUCKET`. Empty: no backups. Values: text, a [secret](security.md#secrets-outside-clustertoml)."""
+    `s3:HOST/BUCKET`. Empty: no backups. Values: text, a [secret](../guide/security.md#secrets-outside-clustertoml)."""
     password: str = field(default="", repr=False)
     """Encrypts the repository. **Without it, no backup can be read.** Values: text, a
-    [secret](security.md#secrets-outside-clustertoml)."""
+    [secret](../guide/security.md#secrets-outside-clustertoml)."""
     environment: dict[str, str] = field(factory=dict, repr=False)
     """More variables for restic. S3 needs `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`. Values: table: name to text,
-    each a [secret](security.md#secrets-outside-clustertoml)."""
+    each a [secret](../guide/security.md#secrets-outside-clustertoml)."""
     at: tuple[str, ...] = ("22:00",)
     """When a backup begins each day, in the supervisor's local time. Empty: only by `orchestrate backups now`.
     Values: times such as `"22:00"`."""
@@ -53,15 +53,15 @@ class BackupSection:
     download_limit: float = 0.0
     """How fast a trial restore may fetch. 0: as fast as `upload_limit`. Values: Mbit/s."""
     trial_days: float = 7.0
-    """How often a backup is followed by a [trial restore](backup-reference.md#the-trial-restore). 0: never.
+    """How often a backup is followed by a [trial restore](../guide/backup.md#know-that-it-works). 0: never.
     Values: days, up to 366."""
     trial_percent: float = 2.0
     """How much of the repository each trial reads. The parts take turns. Values: percent, 0 to 100."""
     trial_gigabytes: float = 50.0
     """A trial reads less than `trial_percent` if that is more than this. 0: no limit. Values: GB."""
     restore: str = ""
-    """The backup that `up` [restores onto a blank pair](fire.md) before it serves. `init --from-sheet` writes it.
-    Values: a time that `orchestrate backups list` prints."""
+    """The backup that `up` [restores onto a blank pair](../emergencies/fire.md) before it serves. `init --from-sheet`
+    writes it. Values: a time that `orchestrate backups list` prints."""
 
     @property
     def shown_repository(self) -> str:

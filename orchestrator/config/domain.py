@@ -10,7 +10,7 @@ OTHER_IDS = "900000-999999"
 
 @frozen
 class DomainSection:
-    """[domain]: The [Active Directory](active-directory.md) whose users may use the shares, after
+    """[domain]: The [Active Directory](../guide/users.md#active-directory) whose users may use the shares, after
     `orchestrate domain join`."""
 
     realm: str = ""

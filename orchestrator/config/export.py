@@ -7,7 +7,7 @@ from attrs import Factory, frozen
 
 @frozen
 class ExportSection:
-    """[export.NAME]: A folder that is [served over NFS](nfs.md). Clients mount its whole path."""
+    """[export.NAME]: A folder that is [served over NFS](../guide/nfs.md). Clients mount its whole path."""
 
     service: str = ""
     """The service whose mount has the folder. Empty: the only one with a mount. Values: a [service.NAME]."""

@@ -49,8 +49,8 @@ AGENTS_WITHOUT_POWER_OFF = {
 
 @frozen
 class FenceDeviceSection:
-    """[node.NAME.fence.device.NAME]: A [further agent](fencing.md#several-agents-for-one-node) for a node. All devices
-    of one level have to switch the node off. If one of them fails, the next level is tried. The agent of
+    """[node.NAME.fence.device.NAME]: A [further agent](../guide/fencing.md#several-agents-for-one-node) for a node. All
+    devices of one level have to switch the node off. If one of them fails, the next level is tried. The agent of
     `[node.NAME.fence]` is at level 1. Profile `rhcs` has no devices."""
 
     agent: str
@@ -69,7 +69,7 @@ class FenceSection:
     one has it, its agent is used by `orchestrate fence` and `recover-splitbrain` only, and no node is switched off
     automatically.
 
-    To choose and test [the agents](fencing.md): `orchestrate explain 'fence agents'`.
+    To choose and test [the agents](../guide/fencing.md#fence-agents): `orchestrate explain 'fence agents'`.
     """
 
     method: str = "agent"
@@ -81,7 +81,7 @@ class FenceSection:
     options: dict[str, str] = field(factory=dict, repr=False)  # with a password in it
     """The agent's STDIN PARAMETERS, as in its man page. Never shown; stored on the nodes in
     `/etc/orchestrate/fence/NAME`, mode 0600. Values: table: name to text, each a
-    [secret](security.md#secrets-outside-clustertoml)."""
+    [secret](../guide/security.md#secrets-outside-clustertoml)."""
     action: str = "off"
     """`reboot` brings the node back without you. Values: `"off"`, `"reboot"`."""
     timeout: float = 0.0

@@ -17,8 +17,8 @@ GRACE_SECONDS = range(86401)
 
 @frozen
 class CheckSection:
-    """[service.NAME.check]: What the other node [asks at the service's address](checks.md). The service needs an
-    `address`."""
+    """[service.NAME.check]: What the other node [asks at the service's address](../guide/services.md#service-checks).
+    The service needs an `address`."""
 
     ports: list[int] = Factory(list)
     """Each port has to accept a connection. On 445 and 2049, Samba and NFS also have to answer. Values: TCP ports."""

@@ -1,7 +1,7 @@
-"""Reads what the sections of cluster.toml say about themselves, for the schema and for docs/configuration.md.
+"""Reads what the sections of cluster.toml say about themselves, for the schema and for docs/reference/configuration.md.
 
 A section's docstring begins with its heading. The string below each key is "Meaning. Values: unit or values.". Both are
-Markdown, with links as seen from docs/configuration.md. They are read from the source, so loading a file costs nothing.
+Markdown, with links as seen from docs/reference/configuration.md. They are read from the source, so loading a file costs nothing.
 """
 
 from __future__ import annotations

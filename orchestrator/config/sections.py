@@ -87,14 +87,14 @@ class ClusterSection:
     """The journal file. Empty: `$XDG_STATE_HOME/orchestrate/NAME/journal.jsonl`; without that variable, below
     `~/.local/state`. Values: path."""
     shared: str = ""
-    """A file in the same folder with [settings that several clusters share](many-clusters.md#shared-settings). A key in
-    cluster.toml overrides the shared one. Values: file name."""
+    """A file in the same folder with [settings that several clusters share](../guide/monitoring.md#shared-settings). A
+    key in cluster.toml overrides the shared one. Values: file name."""
     own_files: tuple[str, ...] = ()
-    """Files of a [file server that you made yourself](adopting.md#a-file-server-with-gfs2). `up` never changes them.
-    Values: paths on the nodes."""
+    """Files of a [file server that you made yourself](../start/migrating.md#a-file-server-with-gfs2). `up` never
+    changes them. Values: paths on the nodes."""
     drbd_version: int = 0
-    """With 9, `up` [takes the nodes from DRBD 8.4 to DRBD 9](drbd-9-upgrade.md). With 0, they keep the DRBD that they
-    have. Values: 0, 9."""
+    """With 9, `up` [takes the nodes from DRBD 8.4 to DRBD 9](../guide/upkeep.md#from-drbd-84-to-drbd-9). With 0, they
+    keep the DRBD that they have. Values: 0, 9."""
     boot_timeout: float = 1800.0
     """How long a command waits for a node that it has rebooted or switched on, shutdown and self-test included.
     Values: seconds, 1 to 86400."""
@@ -112,12 +112,13 @@ class ClusterSection:
 
 @frozen
 class SshSection:
-    """[ssh]: How the nodes are reached: see [SSH and sudo](ssh.md). If `ssh root@NODE` works without a password, you
-    can leave this section out. If you do not write `user`, `key`, `known_hosts`, `proxy_command` or `agent`,
-    [ssh's own configuration](ssh.md#sshs-own-configuration) decides, then the default."""
+    """[ssh]: How the nodes are reached: see [SSH and sudo](../start/access.md#ssh-and-sudo). If `ssh root@NODE` works
+    without a password, you can leave this section out. If you do not write `user`, `key`, `known_hosts`,
+    `proxy_command` or `agent`, [ssh's own configuration](../start/access.md#sshs-own-configuration) decides, then the
+    default."""
 
     user: str = "root"
-    """The user that logs in. Another user needs [`sudo`](ssh.md#a-user-who-is-not-root). Values: text."""
+    """The user that logs in. Another user needs [`sudo`](../start/access.md#a-user-who-is-not-root). Values: text."""
     key: str = ""
     """Private key file. Empty: the keys that `ssh` uses: those of the agent, then `~/.ssh/id_*`. Values: path."""
     known_hosts: str = "~/.ssh/known_hosts"
@@ -157,15 +158,15 @@ class NodeSection:
     legacy: bool = False
     """As in `[ssh]`, for this node only. Values: boolean."""
     storage: bool = True
-    """`false`: the node [only votes](tie-breaker.md#a-third-node-that-votes). Three nodes with storage have
-    [three copies](three-copies.md). Values: boolean."""
+    """`false`: the node [only votes](../guide/fencing.md#a-third-node-that-votes). Three nodes with storage have
+    [three copies](../guide/fencing.md#three-copies). Values: boolean."""
     fence: FenceSection | None = None
 
 
 @frozen
 class ResyncSection:
     """[resource.NAME.resync]: How fast DRBD resyncs. Its own dynamic rate starts at some 200 KiB/s, so these defaults
-    are higher, and fit a link of 10 Gbit/s. See [fast disks](slow-resync.md#fast-disks-and-links).
+    are higher, and fit a link of 10 Gbit/s. See [fast disks](../guide/performance.md#fast-disks-and-links).
 
     K, M and G are KiB, MiB and GiB. Without a letter, DRBD counts KiB for the rates, and sectors of 512 bytes for
     `c_fill_target`.
@@ -212,7 +213,7 @@ class VolumeSection:
 @frozen
 class ResourceSection:
     """[resource.NAME]: A DRBD resource. `disk`, `disks`, `minor` and `meta_disk` are those of its volume 0. For a
-    resource that [runs already](adopting.md), the section may be empty."""
+    resource that [runs already](../start/migrating.md#adopting-a-cluster-that-runs), the section may be empty."""
 
     disk: str = ""
     """The backing device on both nodes. Values: path below /dev."""
@@ -232,7 +233,7 @@ class ResourceSection:
     boolean."""
     shared_secret: str = field(default="", repr=False)
     """DRBD's password between the nodes (cram-hmac-alg sha1), which `up` writes on both. Never shown or logged.
-    Values: up to 63 bytes (DRBD 8.4: 64), a [secret](security.md#secrets-outside-clustertoml)."""
+    Values: up to 63 bytes (DRBD 8.4: 64), a [secret](../guide/security.md#secrets-outside-clustertoml)."""
     verify_alg: str = ""
     """The checksum that [`orchestrate verify`](commands.md#verify) requires. `"crc32c"` is fast. Values: as in
     drbd.conf(5), up to 63 characters."""
@@ -254,7 +255,7 @@ class ResourceSection:
     stall_after: float = 60.0
     """A resync that makes no progress for this long counts as SyncStalled. Values: seconds."""
     manage_firewall: bool = True
-    """Open the [firewall](firewalls.md) for the other node. Values: boolean."""
+    """Open the [firewall](../start/access.md#firewalls-and-ports) for the other node. Values: boolean."""
     ping_timeout: int = 5
     """DRBD's `ping-timeout`. With fencing or a tie-breaker, `up` raises it to
     [at least 20](hazards.md#a-busy-machine-is-taken-for-a-dead-one). Values: 0.1 s."""
@@ -265,22 +266,24 @@ class ResourceSection:
     volume: dict[str, VolumeSection] = Factory(dict)
     quorum: str = ""
     """DRBD 9: only the majority of the nodes writes. Empty: `"majority"` with a
-    [tie-breaker](tie-breaker.md#a-third-node-that-votes) or [three copies](three-copies.md), else `"off"`.
-    Values: `"majority"`, `"off"`."""
+    [tie-breaker](../guide/fencing.md#a-third-node-that-votes) or [three copies](../guide/fencing.md#three-copies), else
+    `"off"`. Values: `"majority"`, `"off"`."""
     on_no_quorum: str = "io-error"
-    """DRBD 9: what happens to writes [without quorum](tie-breaker.md#quorum). Values: `"io-error"`, `"suspend-io"`."""
+    """DRBD 9: what happens to writes [without quorum](../guide/fencing.md#quorum). Values: `"io-error"`,
+    `"suspend-io"`."""
     fencing: str = ""
     """For a service with fence agents or a witness: whether
-    [DRBD freezes a node without its peer](two-servers.md#drbd-is-the-lock). Empty: DRBD does that if `on_nodes` is set.
-    Values: `"resource-and-stonith"`, `"dont-care"`."""
+    [DRBD freezes a node without its peer](../guide/two-servers.md#drbd-is-the-lock). Empty: DRBD does that if
+    `on_nodes` is set. Values: `"resource-and-stonith"`, `"dont-care"`."""
     size: str = ""
-    """The minimum size of each backing disk. With it, `up` [grows](growing.md) the resource to all the room that its
-    disks have. Empty: nothing grows. Values: a size in M, G or T, such as `"500G"`."""
+    """The minimum size of each backing disk. With it, `up` [grows](../guide/storage.md#growing-a-file-system) the
+    resource to all the room that its disks have. Empty: nothing grows. Values: a size in M, G or T, such as
+    `"500G"`."""
     sizes: dict[str, str] = Factory(dict)
     """The same for further volumes. Values: table: number of the volume to size."""
     data_on: str = ""
-    """The node whose disk [has data already](existing-data.md). The key has no effect once the first copy has begun.
-    Values: node name."""
+    """The node whose disk [has data already](../start/migrating.md#replicating-a-disk-that-has-data). The key has no
+    effect once the first copy has begun. Values: node name."""
     al_extents: int = 1237
     """The size of the activity log. A larger one makes scattered writes faster, and the resync after a crash longer.
     Values: extents of 4 MiB, 67 to 6433."""
@@ -296,7 +299,8 @@ class ResourceSection:
     md_flushes: bool = True
     """The same for DRBD's metadata. Values: boolean."""
     accept_mixed_sectors: bool = False
-    """Allows disks with [different sector sizes](hazards.md#different-sector-sizes). Values: boolean."""
+    """Allows disks with [different sector sizes](../emergencies/replacing-a-disk.md#different-sector-sizes). Values:
+    boolean."""
 
 
 class ServedFolder(Protocol):

@@ -14,8 +14,8 @@ NUT_PORT = 3493
 
 @frozen
 class SmartSection:
-    """[smart]: How the nodes' [physical disks are watched](server-room.md#disks). They are also watched without this
-    section."""
+    """[smart]: How the nodes' [physical disks are watched](../guide/supervise.md#disks). They are also watched without
+    this section."""
 
     self_test: str = "short"
     """The self-test that a supervisor starts on each disk, on one node at a time: a short one each week, or a long one,
@@ -40,7 +40,7 @@ class UpsAddress(NamedTuple):
 
 @frozen
 class UpsSection:
-    """[ups]: The [UPS](server-room.md#a-ups) that feeds both nodes, as NUT knows it."""
+    """[ups]: The [UPS](../guide/supervise.md#a-ups) that feeds both nodes, as NUT knows it."""
 
     name: str
     """The UPS, as you type it for `upsc`. Each machine with a supervisor has to reach that server.

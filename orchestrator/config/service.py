@@ -23,7 +23,7 @@ FILE_SYSTEMS = ("ext4", "xfs", "btrfs")
 
 @frozen
 class ServiceSection:
-    """[service.NAME]: What [one node serves](services.md), and the other one takes over. `NAME` has at most 30
+    """[service.NAME]: What [one node serves](../guide/services.md), and the other one takes over. `NAME` has at most 30
     characters: letters, digits, `_`, `-`. For its resource, the default of `primaries` is 1. Each service needs a
     resource of its own, and `mount` or `units`."""
 
@@ -49,23 +49,23 @@ class ServiceSection:
     """The interface for the address. Empty: the interface that is in the address's network. Values: network
     interface."""
     vg: str = ""
-    """A group that lies [on DRBD's device](services.md#lvm-above-drbd). All its volumes are active where the service
-    runs. Values: volume group."""
+    """A group that lies [on DRBD's device](../guide/services.md#lvm-above-drbd). All its volumes are active where the
+    service runs. Values: volume group."""
     lv: str = ""
     """The volume of `vg` that is mounted on `mount`. Values: logical volume."""
     size: str = ""
-    """The minimum size of `lv`. `up` [grows](growing.md) the volume and its file system. Values: a size in M, G or
-    T."""
+    """The minimum size of `lv`. `up` [grows](../guide/storage.md#growing-a-file-system) the volume and its file system.
+    Values: a size in M, G or T."""
     address_first: bool = False
-    """Add the address before the units start, for [programs that listen on it](services.md#the-address).
+    """Add the address before the units start, for [programs that listen on it](../guide/services.md#the-address).
     Values: boolean."""
     check: CheckSection = Factory(CheckSection)
     reset_connections: bool = True
-    """Keep the list of the address's connections in the mount, and [reset them](services.md#old-connections) after a
-    move or a take-over. Values: boolean."""
+    """Keep the list of the address's connections in the mount, and [reset them](../guide/services.md#old-connections)
+    after a move or a take-over. Values: boolean."""
     trials: list[str] = Factory(list)
-    """With `on_nodes`, the standby is [ready](readiness.md) only if each command exits with 0 there. They run as root.
-    Values: shell commands."""
+    """With `on_nodes`, the standby is [ready](../guide/two-servers.md#is-the-other-node-ready) only if each command
+    exits with 0 there. They run as root. Values: shell commands."""
 
     def device_to_mount(self, minor: int) -> str:
         """Return the device that the service mounts, as the kernel lists it."""

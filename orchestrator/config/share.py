@@ -24,8 +24,8 @@ NEW_PAIR_SAMBA_KEYS = {
 
 @frozen
 class ShareSection:
-    """[share.NAME]: A folder that Samba [serves](shares.md) as `NAME`. A share of a `[filesystem.NAME]` that has only
-    `path` and `options` gets only these: its folder, its rights and its safety are left to you."""
+    """[share.NAME]: A folder that Samba [serves](../guide/shares.md) as `NAME`. A share of a `[filesystem.NAME]` that
+    has only `path` and `options` gets only these: its folder, its rights and its safety are left to you."""
 
     filesystem: str = ""
     """The file system that has the folder. Empty: the only one. Values: a [filesystem.NAME]."""
@@ -44,14 +44,16 @@ class ShareSection:
     """What everybody may do, also without a password. Empty: nothing. Values: `"read"`, `"write"`."""
     sync: bool = True
     """Samba answers only when a change is on the disks. `false` is faster, and
-    [can damage files](samba.md#what-confirmed-means) at a take-over. Values: boolean."""
+    [can damage files](../guide/shares.md#what-confirmed-means) at a take-over. Values: boolean."""
     admins: list[str] = Factory(list)
-    """Its [administrators](samba.md#administrators), beside those of `[samba]`. Values: `"USER"` or `"@GROUP"`."""
+    """Its [administrators](../guide/shares.md#administrators), beside those of `[samba]`. Values: `"USER"` or
+    `"@GROUP"`."""
     private: bool = False
-    """Each user gets [a folder of their own](samba.md#private-folders) in it, and sees only that. Values: boolean."""
+    """Each user gets [a folder of their own](../guide/shares.md#private-folders) in it, and sees only that. Values:
+    boolean."""
     time_machine: str = ""
-    """Macs [back up to it](samba.md#time-machine), and take it for a disk of this size. It needs `streams` in `[samba]`.
-    Values: a size such as `"500G"` or `"2T"`."""
+    """Macs [back up to it](../guide/shares.md#time-machine), and take it for a disk of this size. It needs `streams` in
+    `[samba]`. Values: a size such as `"500G"` or `"2T"`."""
 
     @property
     def is_managed(self) -> bool:

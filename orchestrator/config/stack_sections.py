@@ -42,23 +42,24 @@ class FilesystemSection:
     resource: str
     """The resource below it. File systems on the same resource need the same `vg`. Values: a [resource.NAME]."""
     mount: str
-    """Where it is mounted. `up` makes the folder if necessary, [protects it](layers.md#the-mount-point-of-a-gfs2), and
-    adds a `noauto` line to `/etc/fstab`. Values: absolute path."""
+    """Where it is mounted. `up` makes the folder if necessary,
+    [protects it](../guide/services.md#the-empty-mount-point), and adds a `noauto` line to `/etc/fstab`. Values:
+    absolute path."""
     vg: str = ""
     """Volume group. Empty: `vg_NAME`. Values: name, up to 59 characters."""
     lv: str = ""
     """Logical volume. Empty: `NAME`. Values: name; not one that LVM reserves (`snapshot...`, `pvmove...`,
     `..._mlog`)."""
     size: str = "100%FREE"
-    """The size of the volume. A size in M, G or T can be [raised later](growing.md). Values: such as `"20G"` or
-    `"50%VG"`."""
+    """The size of the volume. A size in M, G or T can be [raised later](../guide/storage.md#growing-a-file-system).
+    Values: such as `"20G"` or `"50%VG"`."""
     options: str = "noatime"
     """As in mount(8) and gfs2(5). Values: mount options."""
     journal: int = 32
     """The size of each node's journal, when the file system is made. Values: MiB, 8 to 1024."""
     also_on: list[str] = Factory(list)
-    """[Further disks](adding-a-disk.md) of its volume group. Values: resources or volumes, such as `"r1"` or
-    `"r0/1"`."""
+    """[Further disks](../guide/storage.md#adding-a-disk-to-a-gfs2) of its volume group. Values: resources or volumes,
+    such as `"r1"` or `"r0/1"`."""
     cached_files: int = field(default=5000, kw_only=True)
     """If both nodes have more than about so many of the same files in memory, one empties its caches. That [keeps
     take-overs short](hazards.md#many-cached-files-on-gfs2). Values: 1000 to 1000000000, or 0 for no limit."""
@@ -74,18 +75,18 @@ class SambaSection:
     """
 
     clustering: str = "plain"
-    """`ctdb`: the nodes' smbd [share their locks and users](ctdb.md).
+    """`ctdb`: the nodes' smbd [share their locks and users](../guide/ctdb.md).
     `plain`: [they do not](hazards.md#two-plain-smbd-on-one-gfs2). `none`: no Samba.
     Values: `"plain"`, `"ctdb"`, `"none"`."""
     serve_on: list[str] = field(factory=list)
     """The nodes that run smbd. Empty: both, which is safe only with `ctdb`. With `plain`, name one. Values: node
     names."""
     name: str = field(default="", kw_only=True)
-    """Both nodes are one server of this name, with one SID and [the same users](users.md). GFS2 needs `ctdb` for it.
-    Empty: a service uses the cluster's name, and with GFS2 each node has its own. Values: up to 15 letters, digits,
-    `-`, `_`."""
+    """Both nodes are one server of this name, with one SID and [the same users](../guide/users.md). GFS2 needs `ctdb`
+    for it. Empty: a service uses the cluster's name, and with GFS2 each node has its own. Values: up to 15 letters,
+    digits, `-`, `_`."""
     addresses: list[str] = field(factory=list, kw_only=True)
-    """Addresses for clients, which [ctdb keeps on nodes that serve](ctdb.md). They need `name`. Values: each
+    """Addresses for clients, which [ctdb keeps on nodes that serve](../guide/ctdb.md). They need `name`. Values: each
     address/prefix."""
     interface: str = field(default="", kw_only=True)
     """The interface for `addresses`. Empty: for each address, the interface that is in its network. Values: network
@@ -94,21 +95,24 @@ class SambaSection:
     """Your own file. `up` adds `include = /etc/samba/orchestrate.conf` at its end, and keeps the old file as `.before`.
     Values: path on the nodes."""
     admins: list[str] | None = field(default=None, kw_only=True)
-    """The [administrators](samba.md#administrators) of each share whose rights `up` sets, except for private
-    folders. No ACL holds them back, and only they can change the rights of a share's top folder. Values: `"USER"` or `"@GROUP"`."""
+    """The [administrators](../guide/shares.md#administrators) of each share whose rights `up` sets, except for private
+    folders. No ACL holds them back, and only they can change the rights of a share's top folder. Values: `"USER"` or
+    `"@GROUP"`."""
     streams: bool | None = field(default=None, kw_only=True)
-    """`true`: each share has [streams and Apple's extensions](samba.md#windows-and-macos), and ext4 gets room for them and
-    for large ACLs. Values: boolean."""
+    """`true`: each share has [streams and Apple's extensions](../guide/shares.md#windows-and-macos), and ext4 gets room
+    for them and for large ACLs. Values: boolean."""
     guest_fallback: bool | None = field(default=None, kw_only=True)
     """`false`: an unknown user is refused, so that Windows asks for a password. It has no effect while a share of this
     file admits guests. Values: boolean."""
     multichannel: bool | None = field(default=None, kw_only=True)
     """`false`: clients open no further connections to a node's own addresses, which do not move. Values: boolean."""
     announce: bool | None = field(default=None, kw_only=True)
-    """`true`: Explorer and Finder [find the pair by its name](samba.md#finding-the-pair-by-its-name). Values: boolean."""
+    """`true`: Explorer and Finder [find the pair by its name](../guide/shares.md#finding-the-pair-by-its-name). Values:
+    boolean."""
     sync_names: bool = field(default=True, kw_only=True)
     """`false`: confirmed contents stay safe, but a new, renamed or deleted name reaches the disks
-    [a second or two later](samba.md#speed-instead-of-safety). That is several times faster on a GFS2. Values: boolean."""
+    [a second or two later](../guide/shares.md#speed-instead-of-safety). That is several times faster on a GFS2. Values:
+    boolean."""
     lost_client_seconds: int = field(default=120, kw_only=True)
     """The locks of a client that has vanished from the network end after so long. It replaces `socket options` of your
     smb.conf. 0: that setting stays yours, and Linux waits two hours. Values: seconds, 0 or 60 to 7200."""
@@ -118,9 +122,8 @@ class SambaSection:
 class NfsSection:
     """[nfs]: An NFS server on the file systems.
 
-    It stays on one node, and serves each [`[export.NAME]`](nfs.md) and that node's `/etc/exports`. Do not write the
-    same files through NFS and Samba, because they do not share their locks.
-    """
+    It stays on one node, and serves each [`[export.NAME]`](../guide/nfs.md) and that node's `/etc/exports`. Do not
+    write the same files through NFS and Samba, because they do not share their locks."""
 
     node: str = ""
     """The only node that runs the NFS server, because two on one GFS2 do not share their locks and clients. Empty:

@@ -29,16 +29,17 @@ TIME_OF_DAY = "([01]?[0-9]|2[0-3]):([0-5][0-9])"
 
 @frozen
 class AlertsSection:
-    """[supervise.alerts]: Where `supervise` sends its [alarms](alarms.md#how-they-are-sent). You can set several
-    channels."""
+    """[supervise.alerts]: Where `supervise` sends its [alarms](../guide/monitoring.md#sending-alarms). You can set
+    several channels."""
 
     command: tuple[str, ...] = ()
-    """A program that gets the alerts as [JSON](alarms.md#the-document) on stdin. Values: words."""
+    """A program that gets the alerts as [JSON](../guide/monitoring.md#the-document) on stdin. Values: words."""
     webhook: str = field(default="", repr=False)  # its path is often a password
     """Gets the same JSON by POST. The URL is never shown, because its path is often a password. Values: URL, a
-    [secret](security.md#secrets-outside-clustertoml)."""
+    [secret](../guide/security.md#secrets-outside-clustertoml)."""
     webhook_secret_file: str = ""
-    """The secret that [signs each POST](alarms.md#the-webhooks-signature). Empty: unsigned. Values: path."""
+    """The secret that [signs each POST](../guide/monitoring.md#the-webhooks-signature). Empty: unsigned. Values:
+    path."""
     mail_to: tuple[str, ...] = ()
     """Sent with the machine's own sendmail. Values: mail addresses."""
     mail_from: str = "orchestrate"
@@ -46,11 +47,12 @@ class AlertsSection:
     repeat: float = 14400.0
     """How often an alarm that stays is sent again. 0: once only. Values: seconds."""
     apprise: tuple[str, ...] = field(default=(), repr=False)
-    """[Chat rooms, pagers and mail servers](alarms.md#chat-pagers-and-mail-servers), such as `"ntfys://HOST/TOPIC"`.
-    Never shown. Values: up to 20 URLs of Apprise, each a [secret](security.md#secrets-outside-clustertoml)."""
+    """[Chat rooms, pagers and mail servers](../guide/monitoring.md#chat-pagers-and-mail-servers), such as
+    `"ntfys://HOST/TOPIC"`. Never shown. Values: up to 20 URLs of Apprise, each a
+    [secret](../guide/security.md#secrets-outside-clustertoml)."""
     heartbeat: str = field(default="", repr=False)
-    """[Requested](alarms.md#the-heartbeat) with GET while the cluster is watched. Never shown. Values: URL, a
-    [secret](security.md#secrets-outside-clustertoml)."""
+    """[Requested](../guide/monitoring.md#the-heartbeat) with GET while the cluster is watched. Never shown. Values:
+    URL, a [secret](../guide/security.md#secrets-outside-clustertoml)."""
     heartbeat_every: float = 60.0
     """The time between two heartbeats. Values: seconds, 5 to 86400."""
 
@@ -62,8 +64,8 @@ class AlertsSection:
 
 @frozen
 class NamesSection:
-    """[supervise.names]: A [DNS name](names.md) that leads to the nodes that serve. A key that is marked dns, exec or
-    hosts is for that `backend`."""
+    """[supervise.names]: A [DNS name](../guide/supervise.md#dns-names) that leads to the nodes that serve. A key that
+    is marked dns, exec or hosts is for that `backend`."""
 
     backend: str = ""
     """Where the name is published. Empty: nowhere. Values: `"dns"`, `"exec"`, `"hosts"`."""
@@ -109,9 +111,9 @@ class NamesSection:
 
 @frozen
 class PageSection:
-    """[supervise.page]: Who may see the [page](supervise.md#the-page) from other machines. That needs `token_file`,
-    `certificate`, and another `listen` in `[supervise]`. The files are read for each request, so a renewed certificate
-    is used at once."""
+    """[supervise.page]: Who may see the [page](../guide/supervise.md#the-page) from other machines. That needs
+    `token_file`, `certificate`, and another `listen` in `[supervise]`. The files are read for each request, so a
+    renewed certificate is used at once."""
 
     token_file: str = ""
     """Holds the password that the page asks for, of at least 12 characters. With this key, the page also asks for it on
@@ -124,16 +126,17 @@ class PageSection:
 
 @frozen
 class SuperviseSection:
-    """[supervise]: What [`orchestrate supervise`](supervise.md) may do."""
+    """[supervise]: What [`orchestrate supervise`](../guide/supervise.md) may do."""
 
     on_nodes: bool = False
-    """`up` installs a supervisor on both nodes, so that [the pair looks after itself](two-servers.md). Values:
+    """`up` installs a supervisor on both nodes, so that [the pair looks after itself](../guide/two-servers.md). Values:
     boolean."""
     rehearse: bool = True
-    """With `on_nodes`, each node regularly runs [trials](readiness.md) of its part in a take-over. Values: boolean."""
+    """With `on_nodes`, each node regularly runs [trials](../guide/two-servers.md#is-the-other-node-ready) of its part
+    in a take-over. Values: boolean."""
     hand_over: bool = False
-    """`up` installs a unit on both nodes that [stops everything in order](two-servers.md#reboot-and-shutdown) before a
-    reboot. With `on_nodes`, or a service's `fencing`, it always does. Values: boolean."""
+    """`up` installs a unit on both nodes that [stops everything in order](../guide/two-servers.md#reboot-and-shutdown)
+    before a reboot. With `on_nodes`, or a service's `fencing`, it always does. Values: boolean."""
     policy: str = "repair"
     """`observe`: raise alarms, repair nothing. `off`: not even alarms. Values: `"repair"`, `"observe"`, `"off"`."""
     resources: dict[str, str] = Factory(dict)
@@ -152,12 +155,13 @@ class SuperviseSection:
     flap_window: float = 600.0
     """The time within which `flaps` are counted. Values: seconds, from 1."""
     verify_days: float = 0.0
-    """How often both copies of each resource are [compared](verifying.md). 0: never. Values: days, up to 366."""
+    """How often both copies of each resource are [compared](../guide/storage.md#comparing-the-copies-regularly). 0:
+    never. Values: days, up to 366."""
     verify_hours: str = ""
     """When such a verify may start, in the supervisor's local time. Empty: at any time. Values: such as
     `"22:00-04:00"`."""
     listen: str = "127.0.0.1:9943"
-    """Where the [page](supervise.md#the-page) and [metrics](metrics.md) are served. Empty: no port.
+    """Where the [page](../guide/supervise.md#the-page) and [metrics](metrics.md) are served. Empty: no port.
     Values: address:port."""
     alerts: AlertsSection = Factory(AlertsSection)
     names: NamesSection = Factory(NamesSection)

@@ -20,8 +20,8 @@ LIMITS = {
 
 @frozen
 class VersionsSection:
-    """[versions]: [Previous versions](versions.md) of the shares and exports. The section may be empty. It needs
-    `on_nodes`, and a logical volume below DRBD."""
+    """[versions]: [Previous versions](../guide/versions.md) of the shares and exports. The section may be empty. It
+    needs `on_nodes`, and a logical volume below DRBD."""
 
     every_hours: int = 1
     """How often a version is taken. 0: only by `orchestrate versions take`. Values: hours, 0 to 168."""
@@ -35,12 +35,14 @@ class VersionsSection:
     """If room runs short, older versions are deleted early, and younger ones only when that is not enough. Values:
     days, 0 to 365."""
     when_full: str = WhenFull.GIVE_WAY.value
-    """What happens [if the pool is nearly full](versions.md#room). `"give-way"`: versions are deleted, but writes are
-    stopped to save the last one before [ransomware](ransomware.md). `"stop-writes"`: writes are stopped to save any
-    version of `protect_days`. `"delete-versions"`: writes are never stopped. Values: one of these."""
+    """What happens [if the pool is nearly full](../guide/versions.md#room). `"give-way"`: versions are deleted, but
+    writes are stopped to save the last one before [ransomware](../emergencies/ransomware.md). `"stop-writes"`: writes
+    are stopped to save any version of `protect_days`. `"delete-versions"`: writes are never stopped. Values: one of
+    these."""
     audit_days: int = 90
-    """For so long each node keeps [who has changed, moved or deleted which file](audit.md). 0: no such log is kept.
-    Values: days, 0 to 3660."""
+    """For so long each node keeps
+    [who has changed, moved or deleted which file](../guide/everyday.md#who-deleted-or-moved-it). 0: no such log is
+    kept. Values: days, 0 to 3660."""
 
     @property
     def stops_for_protected(self) -> bool:

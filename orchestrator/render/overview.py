@@ -49,7 +49,7 @@ class ClusterRow:
         return on_one_line(add_config_flag_to_commands(self.health.summary, self.path))
 
     def to_json(self) -> dict[str, object]:
-        """For --json. docs/many-clusters.md describes the keys."""
+        """For --json. docs/guide/monitoring.md describes the keys."""
         return {
             "file": str(self.path),
             "cluster": self.cluster or None,

@@ -57,7 +57,7 @@ ONLY_AFTER_LOGIN = (
     "This names people or files, so it is shown only if the page has a password. `orchestrate status` shows it."
 )
 URGENCY_BY_SEVERITY = {Severity.CRITICAL: "now", Severity.WARNING: "soon", Severity.NOTICE: "busy"}
-"""How soon somebody has to come, as docs/alarms.md says it."""
+"""How soon somebody has to come, as docs/reference/alarms.md says it."""
 
 
 def who_is_changing_cluster(snapshot: ClusterSnapshot) -> str:

@@ -44,7 +44,7 @@ class ProblemKind:
     several finders are in `states/health/problem_kinds.py`."""
 
     code: str
-    """Never changes. For an alarm it is the name in docs/alarms.md."""
+    """Never changes. For an alarm it is the name in docs/reference/alarms.md."""
     severity: Severity
     """Unless the problem has its own."""
     immediate: bool = False

@@ -12,7 +12,7 @@ from tests.users.pair_support import CLUSTER
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 CAP_MIB = 512 + 41
-"""As docs/fire.md states it, for these files."""
+"""As docs/emergencies/fire.md states it, for these files."""
 FILL = """
 import os, random
 chooser = random.Random(1)

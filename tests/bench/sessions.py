@@ -2,7 +2,7 @@
 
     python -m tests.bench.sessions [--sessions 400] [--layout both] [--part faults] [--state FILE]
 
-It also measures how fast many clients write and read at once. docs/speed.md has the method.
+It also measures how fast many clients write and read at once. docs/reference/speed.md has the method.
 """
 
 from __future__ import annotations

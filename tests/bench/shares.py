@@ -53,7 +53,7 @@ TURNS = {"service": 30, "gfs2": 20}
 """Of writing. A witness has no part in that."""
 LARGE_WRITES = {"service": 4, "gfs2": 1}
 """Of the large file in each turn, so that it takes about two seconds. On GFS2 nothing is deleted or overwritten,
-because that can hang it on the lab's one processor (docs/ctdb.md)."""
+because that can hang it on the lab's one processor (docs/guide/ctdb.md)."""
 WRITTEN_DISK_MIB = {"service": 1024, "gfs2": 4096}
 WRITES, CROWDS, PAUSES = PARTS = "writes", "crowds", "pauses"
 PAIRS = {

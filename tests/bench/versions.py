@@ -2,7 +2,7 @@
 
     python -m tests.bench.versions [--layout gfs2] [--versions 50] [--files 100000] [--part writes]
 
-The pair is measured on thick volumes, is converted as docs/versions.md says, and is measured again.
+The pair is measured on thick volumes, is converted as docs/guide/versions.md says, and is measured again.
 """
 
 from __future__ import annotations

@@ -22,8 +22,11 @@ from orchestrator.cli.explain import render_excerpts
 from orchestrator.documentation_search import (
     WORDS_OF_NEWCOMERS,
     ManualExcerpt,
+    find_page_or_part,
+    page_paths,
     page_titles,
     read_manual_pages,
+    read_topic_aliases,
     search_manual,
 )
 from orchestrator.drbd.kernel_log import last_disconnect_reason
@@ -46,9 +49,21 @@ POINTS = sorted(
 
 
 def test_the_pages_are_the_folder_docs() -> None:
-    assert read_manual_pages() == {
-        str(path.relative_to(HERE / "docs").with_suffix("")): path.read_text() for path in (HERE / "docs").rglob("*.md")
-    }
+    files = [path for path in (HERE / "docs").rglob("*.md") if not path.is_symlink()]
+    assert sorted(read_manual_pages().items()) == sorted((path.stem, path.read_text()) for path in files)
+
+
+def test_a_page_opens_by_its_path_with_or_without_its_folder() -> None:
+    pages = read_manual_pages()
+    for name, path in page_paths().items():
+        for topic in (f"docs/{path}", path.removesuffix(".md"), f"docs/{name}.md"):
+            assert search_manual(topic, pages) == (ManualExcerpt(name, "", pages[name]),)
+
+
+def test_each_alias_opens_its_place() -> None:
+    pages, aliases = read_manual_pages(), read_topic_aliases()
+    for topic, place in (*aliases["parts"].items(), *aliases["words"].items()):
+        assert place in [f"{one.page}#{one.heading}".rstrip("#") for one in search_manual(topic, pages)], topic
 
 
 @pytest.mark.parametrize("topic", POINTS)
@@ -233,7 +248,7 @@ def test_each_state_in_a_line_of_drbd_is_explained(line: str, states: list[str])
 
 def test_any_sentence_of_a_page_leads_to_its_section() -> None:
     found = search_manual("LVM's text is read off the disk below DRBD", read_manual_pages())
-    assert (found[0].page, found[0].heading) == ("split-brain-archive", "Which files")
+    assert (found[0].page, found[0].heading) == ("split-brain", "Which files")
 
 
 def test_the_first_screen_has_every_command_whole() -> None:
@@ -344,7 +359,8 @@ def test_without_a_topic_the_pages_are_listed() -> None:
 
 @pytest.mark.parametrize(("page", "words"), WORDS_OF_NEWCOMERS.items())
 def test_the_word_of_a_newcomer_opens_its_page(page, words):
-    assert {search_manual(word.upper(), read_manual_pages())[0].page for word in words} == {page}
+    (wanted,) = find_page_or_part(page, read_manual_pages())
+    assert {search_manual(word.upper(), read_manual_pages())[0] for word in words} == {wanted}
 
 
 def test_the_name_of_a_page_gives_it_once_and_nothing_of_the_internals():

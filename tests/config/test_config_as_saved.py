@@ -21,7 +21,7 @@ from orchestrator.render.config_summary import config_summary_lines
 from tests.support.stack_cluster import CTDB, FENCED, OLD_STACK, PLAIN, VOTED
 
 ROOT = Path(__file__).parents[2]
-PAGES = (ROOT / "README.md", ROOT / "docs/configuration.md")
+PAGES = (ROOT / "README.md", ROOT / "docs/reference/configuration.md")
 SAMPLES = [
     text for page in PAGES for text in re.findall(r"^```toml\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL)
 ]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
 import anyio
 import pytest
@@ -18,6 +17,7 @@ from orchestrator.probes.set_up import world_readable_findings
 from orchestrator.supervisor import config_change_alarm
 from orchestrator.supervisor.daemon import load_all_configs
 from orchestrator.supervisor.unwatched_clusters import config_if_alerts_usable
+from tests.support.manual import manual_text
 
 OWN = """\
 [cluster]
@@ -158,7 +158,7 @@ def test_a_supervisor_notices_that_the_shared_file_has_changed(tmp_path, monkeyp
 
 
 def test_the_example_of_the_manual(tmp_path):
-    page = (Path(__file__).parents[2] / "docs/many-clusters.md").read_text()
+    page = manual_text("many-clusters")
     shared, own = re.findall(r"^```toml\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
     path = written(tmp_path, shared)
     path.write_text(own + OWN[OWN.index("[node.a]") :])

@@ -6,13 +6,11 @@ import re
 import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 
 from attrs import define
 
 from tests.lab.cluster import Cluster, Said
-
-DOCS = Path(__file__).parents[2] / "docs"
+from tests.support.manual import manual_text
 
 
 @define
@@ -44,6 +42,6 @@ class TaskPage:
 @contextmanager
 def following(name: str, cluster: Cluster) -> Iterator[TaskPage]:
     """A page, all of whose lines have to be used."""
-    page = TaskPage(cluster, re.findall(r"^ {4,}(\S.*)$", (DOCS / name).read_text(), re.MULTILINE))
+    page = TaskPage(cluster, re.findall(r"^ {4,}(\S.*)$", manual_text(name), re.MULTILINE))
     yield page
     assert not page.left

@@ -13,6 +13,7 @@ from pathlib import Path
 import click
 
 from tests.lab.cluster import Cluster, Said
+from tests.support.manual import manual_text
 
 DOCS = Path(__file__).parents[2] / "docs"
 READING_SECONDS = 1.5
@@ -21,12 +22,12 @@ READING_SECONDS = 1.5
 
 def commands_of(page: str) -> list[str]:
     """The indented lines of a page."""
-    return re.findall(r"^    (\S.*)$", (DOCS / page).read_text(), re.MULTILINE)
+    return re.findall(r"^    (\S.*)$", manual_text(page), re.MULTILINE)
 
 
 def toml_of(page: str) -> list[str]:
     """The pieces of cluster.toml that a page shows."""
-    return re.findall(r"^```toml\n(.*?)^```$", (DOCS / page).read_text(), re.MULTILINE | re.DOTALL)
+    return re.findall(r"^```toml\n(.*?)^```$", manual_text(page), re.MULTILINE | re.DOTALL)
 
 
 def _script_and_environment(cluster: Cluster, line: str) -> tuple[str, dict[str, str]]:

@@ -1,4 +1,4 @@
-"""Scheduled backups through a take-over, and then the fire as docs/fire.md has it, in both layouts.
+"""Scheduled backups through a take-over, and then the fire as docs/emergencies/fire.md has it, in both layouts.
 
 The repository is on restic's REST server in append-only mode. Its machine is also the client.
 """

@@ -12,7 +12,7 @@ from tests.lab.cluster import N1, booted
 
 pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(900)]
 
-HAZARDS = Path(__file__).parents[2] / "docs/hazards.md"
+HAZARDS = Path(__file__).parents[2] / "docs/reference/hazards.md"
 FILES, ROUNDS = 2000, 5
 MOUNT = "mkfs.gfs2 -O -p lock_nolock -J 8 /dev/ubdb && mount /dev/ubdb /mnt"
 MEASURE = f"""

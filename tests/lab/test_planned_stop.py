@@ -202,7 +202,7 @@ umount mount; smbcontrol -s smb.conf smbd shutdown
 
 
 def test_cifs_fails_an_fsync_after_a_reconnect_to_any_samba(served):
-    """One plain smbd, without any of our code. If a newer kernel mends this, docs/clients.md has to change."""
+    """One plain smbd, without any of our code. If a newer kernel mends this, docs/reference/faults.md has to change."""
     assert served.pair.sh(CLIENT, PLAIN_SAMBA).split() == ["ok", "EBADF", "ok"]
 
 
@@ -229,7 +229,7 @@ umount /mnt/gfs2 && rm gfs2.img
 
 
 def test_the_kernel_of_the_release_hangs_on_a_gfs2_of_its_own(served):
-    """No cluster, and none of our code. It is the last test, because the client has that kernel. See docs/lab.md."""
+    """No cluster, and none of our code. It is the last test, because the client has that kernel. See docs/internals/lab.md."""
 
     def delete(**sizes):
         served.pair.lab.run(CLIENT, "sh", stdin=PLAIN_GFS2.format(**sizes), timeout=120, check=True)

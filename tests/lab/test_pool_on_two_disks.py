@@ -16,7 +16,7 @@ CHECKSUM = "dd if=/dev/pair/r0 bs=1M count=100 iflag=direct status=none | md5sum
 
 
 def commands_under(heading):
-    section = (DOCS / "versions-details.md").read_text().partition(f"# {heading}\n")[2].partition("\n#")[0]
+    section = (DOCS / "guide/versions.md").read_text().partition(f"# {heading}\n")[2].partition("\n#")[0]
     for ours, theirs in DISKS.items():
         section = section.replace(ours, theirs)
     return re.findall(r"^    (.+)$", section, re.MULTILINE)

@@ -1,4 +1,4 @@
-"""A service goes from the real Pacemaker to `orchestrate` and back, as docs/pacemaker.md says, while a client
+"""A service goes from the real Pacemaker to `orchestrate` and back, as docs/start/migrating.md says, while a client
 writes."""
 
 from __future__ import annotations

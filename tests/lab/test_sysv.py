@@ -1,7 +1,7 @@
 """The how-to's pair on nodes with run levels: from blank disks to serving, through a boot, down, and what the how-to's
 own boot does.
 
-Real are the kernels' DRBD, DLM and GFS2, the order of the boot and the places of its scripts; docs/lab.md says what
+Real are the kernels' DRBD, DLM and GFS2, the order of the boot and the places of its scripts; docs/internals/lab.md says what
 stands in.
 """
 

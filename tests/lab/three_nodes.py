@@ -1,5 +1,5 @@
 """Three nodes with a real DRBD 9. Debian has no such module: ORCHESTRATE_DRBD9 names a folder with one
-(docs/lab.md)."""
+(docs/internals/lab.md)."""
 
 from __future__ import annotations
 

@@ -12,7 +12,8 @@ from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT, parse_size
 from tests.lab.cluster import DISK, N1, N2, Cluster, Said, booted, write_ssh_config
 from tests.lab.office import keep_logs, until
-from tests.lab.task_pages import DOCS, type_at_terminal, type_here
+from tests.lab.task_pages import type_at_terminal, type_here
+from tests.support.manual import manual_text
 
 ONE_SERVES, BOTH_SERVE = "tutorial-debian.md", "tutorial-both-serve.md"
 IN_THE_LAB = {
@@ -73,7 +74,7 @@ def type_step(pair, text, *, patiently):
 
 
 def steps(page=ONE_SERVES):
-    return re.split(r"^## ", (DOCS / page).read_text(), flags=re.MULTILINE)[1:]
+    return re.split(r"^## ", manual_text(page), flags=re.MULTILINE)[1:]
 
 
 @contextmanager

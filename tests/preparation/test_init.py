@@ -42,7 +42,7 @@ def test_up_looks_for_all_programs_of_that_file(ask, tmp_path):
 
 
 def test_the_tables_of_the_second_tutorial_are_those_that_init_writes(ask, tmp_path):
-    (shown,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/tutorial-both-serve.md").read_text(), re.DOTALL)
+    (shown,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/start/tutorial-both-serve.md").read_text(), re.DOTALL)
     text = render_new_pair(ask(**BOTH))
     config = loaded(tmp_path, text)
     assert shown in text
@@ -53,7 +53,7 @@ def test_the_tables_of_the_second_tutorial_are_those_that_init_writes(ask, tmp_p
 
 
 def test_both_tutorials_have_as_many_commands():
-    pages = [(ROOT / f"docs/tutorial-{name}.md").read_text() for name in ("debian", "both-serve")]
+    pages = [(ROOT / f"docs/start/tutorial-{name}.md").read_text() for name in ("debian", "both-serve")]
     first, second = (len(re.findall(r"^\w*\$ ", page, re.MULTILINE)) for page in pages)
     assert first == second > 0
 

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from pathlib import Path
 
 import click
@@ -35,7 +36,7 @@ from states.rules.stack_layers import LAYER_RULES
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
 README = ROOT / "README.md"
-PAGES = (README, ROOT / "CONTRIBUTING.md", *sorted(DOCS.rglob("*.md")))
+PAGES = (README, ROOT / "CONTRIBUTING.md", *sorted(page for page in DOCS.rglob("*.md") if not page.is_symlink()))
 SECTIONS = {
     config.ClusterSection: "[cluster]",
     config.SshSection: "[ssh]",
@@ -91,7 +92,9 @@ def default_words(value: object) -> str:
 
 @pytest.mark.parametrize("kind", SECTIONS, ids=lambda kind: kind.__name__)
 def test_every_key_is_described_with_its_default(kind: type) -> None:
-    rows = dict(re.findall(r"^\| `(\w+)` \| ([^|]+) \|", section("configuration.md", SECTIONS[kind]), re.MULTILINE))
+    rows = dict(
+        re.findall(r"^\| `(\w+)` \| ([^|]+) \|", section("reference/configuration.md", SECTIONS[kind]), re.MULTILINE)
+    )
     sections = ("resync", "fence", "alerts", "names", "page", "volume", "check", "device")  # of their own
     known = [one for one in fields(kind) if one.name not in sections]
     assert list(rows) == [one.name for one in known]
@@ -114,8 +117,8 @@ def key_tables() -> str:
 
 
 def test_the_list_of_keys_is_the_docstrings() -> None:
-    ((_, listed),) = LIST_OF_KEYS.findall((DOCS / "configuration.md").read_text())
-    assert listed == key_tables(), "docs/configuration.md is old: make docs"
+    ((_, listed),) = LIST_OF_KEYS.findall((DOCS / "reference/configuration.md").read_text())
+    assert listed == key_tables(), "docs/reference/configuration.md is old: make docs"
 
 
 def test_each_section_names_its_own_heading() -> None:
@@ -138,7 +141,7 @@ def test_a_key_without_a_description_is_named() -> None:
 
 
 def test_the_examples_are_good_configurations(tmp_path: Path) -> None:
-    for page in (README, DOCS / "configuration.md"):
+    for page in (README, DOCS / "reference/configuration.md"):
         for number, text in enumerate(re.findall(r"^```toml\n(.*?)^```$", page.read_text(), re.MULTILINE | re.DOTALL)):
             path = tmp_path / f"{page.stem}{number}.toml"
             path.write_text(text)
@@ -159,7 +162,7 @@ def names_of_refusals() -> set[str]:
 
 
 def test_every_rule_is_described() -> None:
-    described = re.findall(r"^\| `([a-z-]+)` \|", (DOCS / "safety.md").read_text(), re.MULTILINE)
+    described = re.findall(r"^\| `([a-z-]+)` \|", (DOCS / "reference/safety.md").read_text(), re.MULTILINE)
     assert sorted(described) == sorted({*names_of_refusals(), "no-row"})
 
 
@@ -167,8 +170,8 @@ def test_every_place_a_message_points_to_is_there() -> None:
     missing = [
         (path, page, heading)
         for path in SOURCES
-        for page, heading in re.findall(r"(docs/[\w-]+\.md)(?:, `([\w ]+)`)?", path.read_text())
-        if page != "docs/machines.md"  # drawn by `make docs`, with a test of its own
+        for page, heading in re.findall(r"(docs/[\w/-]+\.md)(?:, `([\w ]+)`)?", path.read_text())
+        if page != "docs/internals/machines.md"  # drawn by `make docs`, with a test of its own
         and not ((ROOT / page).exists() and (not heading or slug(heading) in anchors(ROOT / page)))
     ]
     assert missing == []
@@ -189,31 +192,67 @@ def test_every_link_leads_somewhere(page: Path) -> None:
 
 def test_the_index_lists_every_page() -> None:
     listed = set(re.findall(r"\]\(([\w/-]+\.md)", (DOCS / "index.md").read_text()))
-    assert {page.relative_to(DOCS).as_posix() for page in DOCS.rglob("*.md")} - listed == {"index.md"}
+    assert {page.relative_to(DOCS).as_posix() for page in PAGES if DOCS in page.parents} - listed == {"index.md"}
 
 
-def test_the_pages_that_a_user_needs_fit_in_an_evening() -> None:
-    listed = "".join(section("index.md", part) for part in ("Start", "Tasks", "Emergencies"))
-    pages = set(re.findall(r"\]\(([\w/-]+\.md)", listed))
-    assert 0 < sum(len((DOCS / page).read_text().split()) for page in pages) <= 20_000
+@pytest.mark.parametrize(
+    ("part", "most_words"),
+    [("Start", 5_300), ("Guide", 27_000), ("Emergencies", 7_600), ("Reference", 39_000), ("Internals", 8_500)],
+)
+def test_no_part_of_the_manual_outgrows_its_room(part: str, most_words: int) -> None:
+    pages = set(re.findall(r"\]\(([\w/-]+\.md)", section("index.md", part)))
+    assert 0 < sum(len((DOCS / page).read_text().split()) for page in pages) <= most_words
+
+
+@pytest.mark.parametrize(
+    ("task", "command"),
+    [
+        ("get a deleted folder back", "orchestrate versions restore files/deleted-folder"),
+        ("free a locked file", "orchestrate clients files/office/Budget.xlsx --free"),
+        ("replace a disk", "orchestrate wipe r0"),
+        ("recover a split brain", "orchestrate recover-splitbrain RES --plan"),
+        ("find out why saving is slow", "orchestrate speed"),
+    ],
+)
+def test_the_readme_links_to_the_command_for_a_common_task(task: str, command: str) -> None:
+    ((page, anchor),) = re.findall(rf"\[{task}\]\(docs/([^#)]+)#?([^)]*)\)", README.read_text())
+    headings = re.findall(r"^#+ (.*)$", (DOCS / page).read_text(), re.MULTILINE)
+    assert command in section(page, next(one for one in headings if anchor in ("", slug(one))))
+
+
+def test_each_code_of_a_message_has_one_row() -> None:
+    first_cells = (cell for page in PAGES for cell in re.findall(r"^\| (`[^|]+) \|", page.read_text(), re.MULTILINE))
+    codes = Counter(code for cell in first_cells for code in re.findall(r"`([a-z]+(?:-[a-z]+)+)`", cell))
+    both_alarm_and_refusal = {"layer-failed": 2, "layer-hung": 2}
+    no_messages = {"special-file": 2, "fence-peer": 2}  # a value in the JSON of two commands, and a setting of DRBD
+    assert {code: rows for code, rows in codes.items() if rows > 1} == both_alarm_and_refusal | no_messages
 
 
 def test_every_command_and_option_is_described() -> None:
-    assert set(re.findall(r"^## ([a-z-]+)$", (DOCS / "commands.md").read_text(), re.MULTILINE)) == set(COMMANDS)
+    assert set(re.findall(r"^## ([a-z-]+)$", (DOCS / "reference/commands.md").read_text(), re.MULTILINE)) == set(
+        COMMANDS
+    )
     for name in COMMANDS:
         command = cli.get_command(click.Context(cli), name)
         assert command is not None
-        text = section("commands.md", name) + section("commands.md", "Commands") + (DOCS / "lab.md").read_text()
+        text = (
+            section("reference/commands.md", name)
+            + section("reference/commands.md", "Commands")
+            + (DOCS / "internals/lab.md").read_text()
+        )
         for option in (one for one in command.params if isinstance(one, click.Option)):
             assert any(f"`{word}" in text or f"[{word}]" in text for word in option.opts), (name, option.opts)
 
 
 def test_every_exit_code_is_described() -> None:
     codes = {"0", "1", "2", "10", "75", *(str(kind.value) for kind in RefusalKind)}
-    assert codes <= set(re.findall(r"^\| (\d+) \|", section("commands.md", "Exit codes"), re.MULTILINE))
+    assert codes <= set(re.findall(r"^\| (\d+) \|", section("reference/commands.md", "Exit codes"), re.MULTILINE))
 
 
-PAGES_OF_LAYERS = {"layers.md": (*MODERN, *SAMBA_LAYERS["ctdb"], NFS), "rhcs.md": (*RHCS, *SAMBA_LAYERS["plain"])}
+PAGES_OF_LAYERS = {
+    "reference/layers.md": (*MODERN, *SAMBA_LAYERS["ctdb"], NFS),
+    "reference/rhcs.md": (*RHCS, *SAMBA_LAYERS["plain"]),
+}
 
 
 def layer_table(specs: tuple[LayerSpec, ...]) -> str:
@@ -251,7 +290,7 @@ def test_the_table_of_layers_is_the_data(page: str, specs: tuple[LayerSpec, ...]
 
 
 def test_the_snippets_of_the_walk_through_are_the_code() -> None:
-    walk = (DOCS / "adding-a-layer.md").read_text()
+    walk = (DOCS / "architecture.md").read_text()
     paths = [
         ROOT / "states/model/profiles.py",
         *(path for path in (ROOT / "orchestrator/file_server/nfs").iterdir() if path.is_file()),
@@ -275,8 +314,8 @@ def names_table() -> str:
 
 
 def test_the_table_of_names_is_the_data() -> None:
-    assert TABLE_OF_NAMES.findall((DOCS / "layers.md").read_text()) == [names_table()], (
-        "the table in docs/layers.md is old: make docs"
+    assert TABLE_OF_NAMES.findall((DOCS / "reference/layers.md").read_text()) == [names_table()], (
+        "the table in docs/reference/layers.md is old: make docs"
     )
 
 
@@ -291,16 +330,16 @@ def parts_table() -> str:
 
 
 def test_the_table_of_what_is_on_a_node_is_the_data() -> None:
-    assert TABLE_OF_PARTS.findall((DOCS / "two-servers.md").read_text()) == [parts_table()], "it is old: make docs"
+    assert TABLE_OF_PARTS.findall((DOCS / "reference/layers.md").read_text()) == [parts_table()], "it is old: make docs"
 
 
 if __name__ == "__main__":
-    parts = DOCS / "two-servers.md"
+    parts = DOCS / "reference/layers.md"
     parts.write_text(TABLE_OF_PARTS.sub(parts_table(), parts.read_text()))
     for name, specs in PAGES_OF_LAYERS.items():
         page = DOCS / name
         page.write_text(TABLE_OF_LAYERS.sub(layer_table(specs).replace("\\", r"\\"), page.read_text()))
-    keys = DOCS / "configuration.md"
+    keys = DOCS / "reference/configuration.md"
     keys.write_text(LIST_OF_KEYS.sub(lambda found: found[1] + key_tables(), keys.read_text()))
-    layers = DOCS / "layers.md"
+    layers = DOCS / "reference/layers.md"
     layers.write_text(TABLE_OF_NAMES.sub(names_table(), layers.read_text()))

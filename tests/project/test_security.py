@@ -1,4 +1,4 @@
-"""docs/security.md: every line of its tables is held by a test, in this file or in the one that is named here."""
+"""docs/guide/security.md: every line of its tables is held by a test, in this file or in the one that is named here."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.node.damaged_answers_support import STORED
 from tests.support.stack_cluster import PLAIN, loaded
 
 ROOT = Path(__file__).parents[2]
-PAGE = ROOT / "docs/security.md"
+PAGE = ROOT / "docs/guide/security.md"
 HELD = {
     "journals, archives, reports and logs": "project/test_security.py: test_what_is_kept_here_is_for_its_user_alone",
     "passwords in cluster.toml": "node/test_redacting_transport.py: test_complaints_and_fence_agents_have_none_either",

@@ -1,4 +1,4 @@
-"""The archive of docs/backup-reference.md, made and unpacked with the page's own lines by the real tar."""
+"""The archive of docs/guide/backup.md, made and unpacked with the page's own lines by the real tar."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-PAGE = (Path(__file__).parents[2] / "docs/backup-reference.md").read_text()
+PAGE = (Path(__file__).parents[2] / "docs/guide/backup.md").read_text().partition("## Your own backup program")[2]
 ONE_FOLDER, ALL_FILES = re.findall(r"^```sh\n(.*)\n```$", PAGE, re.MULTILINE)
 NOBODY = 0xFFFFFFFF
 ENTRIES = ((1, 7, NOBODY), (2, 7, 70002), (4, 0, NOBODY), (16, 7, NOBODY), (32, 0, NOBODY))

@@ -422,7 +422,7 @@ def test_every_kind_has_a_rule_a_sentence_and_a_case() -> None:
 
 
 def test_every_kind_is_on_the_page() -> None:
-    page = (Path(__file__).parents[2] / "docs" / "words.md").read_text()
+    page = (Path(__file__).parents[2] / "docs" / "reference/words.md").read_text()
     assert [kind.value for kind in Cause if f"| {kind.value} |" not in page and f"| {kind.value}; " not in page] == []
 
 

@@ -255,5 +255,5 @@ def test_what_is_drawn_of_a_side_alone_is_what_it_does() -> None:
 
 
 def test_the_page_in_docs_is_drawn_from_the_tables() -> None:
-    page = Path(__file__).parents[2] / "docs" / "machines.md"
-    assert page.read_text() == machines_markdown_page(), "python -m orchestrator.graph > docs/machines.md"
+    page = Path(__file__).parents[2] / "docs" / "internals/machines.md"
+    assert page.read_text() == machines_markdown_page(), "python -m orchestrator.graph > docs/internals/machines.md"

@@ -22,14 +22,14 @@ tests:
           - exp_labels: {cluster: nas, alarm: split-brain, about: r0, severity: critical}
             exp_annotations:
               summary: "nas: split-brain: r0"
-              description: What it means and what to type is in docs/alarms.md under split-brain; what was seen, `orchestrate status` says.
+              description: What it means and what to type is in docs/reference/alarms.md under split-brain; what was seen, `orchestrate status` says.
       - eval_time: 10m
         alertname: OrchestrateAlarmWarning
         exp_alerts:
           - exp_labels: {cluster: nas, alarm: layer-down, about: samba on nas01, severity: warning}
             exp_annotations:
               summary: "nas: layer-down: samba on nas01"
-              description: What it means and what to type is in docs/alarms.md under layer-down; what was seen, `orchestrate status` says.
+              description: What it means and what to type is in docs/reference/alarms.md under layer-down; what was seen, `orchestrate status` says.
       - eval_time: 30m
         alertname: OrchestrateAlarmCritical
       - eval_time: 30m
@@ -136,7 +136,7 @@ tests:
           - exp_labels: {cluster: nas, name: r0, severity: warning}
             exp_annotations:
               summary: "nas: 4kiB of r0 differ, and nobody copies them"
-              description: See `orchestrate status`. If the two are connected, docs/split-brain.md, `suspect`.
+              description: See `orchestrate status`. If the two are connected, docs/emergencies/split-brain.md, `suspect`.
 
   - interval: 1m
     name: alerts that do not get out, a surprise, a maintenance that was forgotten

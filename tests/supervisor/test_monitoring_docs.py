@@ -1,4 +1,4 @@
-"""docs/metrics.md, docs/alarms.md, the alert rules and the dashboard say what the program does: promtool and the tables
+"""docs/reference/metrics.md, docs/reference/alarms.md, the alert rules and the dashboard say what the program does: promtool and the tables
 judge.
 
 `python -m tests.supervisor.test_monitoring_docs` draws the table of metrics again (part of `make docs`).
@@ -57,8 +57,8 @@ def metric_table() -> str:
 
 
 def test_every_metric_is_described() -> None:
-    assert TABLE.findall((DOCS / "metrics.md").read_text()) == [metric_table()], (
-        "the table in docs/metrics.md is old: make docs"
+    assert TABLE.findall((DOCS / "reference/metrics.md").read_text()) == [metric_table()], (
+        "the table in docs/reference/metrics.md is old: make docs"
     )
 
 
@@ -135,7 +135,7 @@ def test_the_dashboards_panels_are_all_there_and_none_lies_on_another() -> None:
 @needs_promtool
 def test_the_examples_for_prometheus_are_good(tmp_path: Path) -> None:
     shutil.copy(RULES, tmp_path)
-    found = re.findall(r"^```yaml\n(.*?)^```$", (DOCS / "metrics.md").read_text(), re.MULTILINE | re.DOTALL)
+    found = re.findall(r"^```yaml\n(.*?)^```$", (DOCS / "reference/metrics.md").read_text(), re.MULTILINE | re.DOTALL)
     assert len(found) == 2
     for number, text in enumerate(found):
         path = tmp_path / f"{number}.yml"
@@ -149,13 +149,13 @@ def test_the_examples_for_prometheus_are_good(tmp_path: Path) -> None:
 def test_every_alarm_is_described() -> None:
     about = "resource|layer|node|node, layer or resource|supervisor|name|channel|cluster|service|witness|address|share"
     row = rf"^\| `([a-z-]+)` \| (?:{about}) \|"
-    described = re.findall(row, (DOCS / "alarms.md").read_text(), re.MULTILINE)
+    described = re.findall(row, (DOCS / "reference/alarms.md").read_text(), re.MULTILINE)
     assert len(described) == len(set(described))
     assert names_of_alarms() == set(described)
 
 
 def test_the_example_of_a_document_is_one() -> None:
-    (text,) = re.findall(r"^```json\n(.*?)^```$", (DOCS / "alarms.md").read_text(), re.MULTILINE | re.DOTALL)
+    (text,) = re.findall(r"^```json\n(.*?)^```$", (DOCS / "guide/monitoring.md").read_text(), re.MULTILINE | re.DOTALL)
     example, made = (
         json.loads(text),
         json.loads(AlertMessage("nas", "n", START, (Alert(SPLIT, AlertPhase.RAISED, START, START),)).json_body),
@@ -166,5 +166,5 @@ def test_the_example_of_a_document_is_one() -> None:
 
 
 if __name__ == "__main__":
-    page = DOCS / "metrics.md"
+    page = DOCS / "reference/metrics.md"
     page.write_text(TABLE.sub(lambda _: metric_table(), page.read_text()))

@@ -84,7 +84,11 @@ def test_how_often_a_healthy_pair_is_asked(name, seconds):
 @pytest.mark.parametrize("probe", [one for one in PROBES if one.alarm], ids=lambda one: one.name)
 def test_the_manual_has_the_times_of_each_probe(probe):
     every = f"{probe.alarm.every_seconds:g} s" if probe.alarm.every_seconds else "`look_every`"
-    (row,) = (one for one in (ROOT / "docs/alarms.md").read_text().splitlines() if one.startswith(f"| {probe.name} |"))
+    (row,) = (
+        one
+        for one in (ROOT / "docs/reference/alarms.md").read_text().splitlines()
+        if one.startswith(f"| {probe.name} |")
+    )
     assert row.endswith(f"| {every} | {probe.alarm.must_last_seconds:g} s |")
 
 

@@ -35,8 +35,8 @@ FOLDERS = ("DataDir", "LogDir", "CacheDir", "SpoolDir", "InitRunDir", "ZonesDir"
 
 
 def _configuration(folder: Path, cluster_file: Path) -> str:
-    page = (ROOT / "docs/monitoring-plugin.md").read_text()
-    example = re.search(r"^## Icinga\n\n```\n(.*?)^```", page, re.MULTILINE | re.DOTALL)[1]
+    page = (ROOT / "docs/guide/monitoring.md").read_text()
+    example = re.search(r"^### Icinga\n\n```\n(.*?)^```", page, re.MULTILINE | re.DOTALL)[1]
     example = example.replace('"/usr/bin/orchestrate"', json.dumps(ORCHESTRATE)[1:-1])
     often = '"\n  check_interval = 4s\n  retry_interval = 4s'
     return example.replace('/etc/orchestrate/berlin.toml"', f"{cluster_file}{often}") + AROUND.format(folder=folder)

@@ -1,4 +1,4 @@
-"""`python -m tests.tutorial`: execute docs/tutorial/index.md and write what was really printed into it. READ the
+"""`python -m tests.tutorial`: execute docs/reference/rhcs.md and write what was really printed into it. READ the
 diff."""
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from attrs import define, field, frozen
 
-PAGE = Path(__file__).parents[2] / "docs" / "tutorial" / "index.md"
+PAGE = Path(__file__).parents[2] / "docs" / "reference" / "rhcs.md"
 BLOCK = re.compile(r"(?<=^```console\n).*?(?=^```$)", re.MULTILINE | re.DOTALL)
 PROMPT = re.compile(r"(\$|linux-nas0[12]#) ")
 SAME = (

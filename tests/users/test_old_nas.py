@@ -1,4 +1,4 @@
-"""Types docs/old-nas.md for a hand-made Samba, whose users have other numbers and other SIDs."""
+"""Types docs/start/migrating.md for a hand-made Samba, whose users have other numbers and other SIDs."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ import pytest
 from fixtures.lab.containers import NAMES
 from orchestrator.config import load
 from orchestrator.file_server.shares.top_folders import tend_top_folders
-from orchestrator.text.read_shell_scripts import PACKAGE
 from tests.support.containers import started
+from tests.support.manual import manual_text
 from tests.users.pair_support import CLUSTER, OWN_SHARES, PREPARE, Pair
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]  # the image may have to be built
 
-PAGE = (PACKAGE / "docs/old-nas.md").read_text()
+PAGE = manual_text("old-nas")
 USERS = ("anna", "bob", "carl")
 TABLE = 'user,password,groups\nanna,word,"staff, sales"\nbob,word,"staff, sales"\ncarl,word,staff\n'
 OLD_NAS = """set -e

@@ -239,7 +239,7 @@ def test_root_applies_no_list_that_somebody_else_could_have_written(pair):
     assert pair.can("anna", "secret")
     assert [node.run("id intruder").returncode for node in pair.nodes] == [1, 1]
 
-    repair = re.search(r"```sh\n(for part .*?)```", (DOCS / "security.md").read_text(), re.DOTALL)[1]
+    repair = re.search(r"```sh\n(for part .*?)```", (DOCS / "guide/security.md").read_text(), re.DOTALL)[1]
     pair.second.run(f"cd {folder} && cp list users/accounts && chmod +t .. && {repair}", check=True)
     assert pair.problems() == []
     pair.type("user add bob", "secret")

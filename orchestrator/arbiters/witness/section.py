@@ -7,8 +7,8 @@ from attrs import frozen
 
 @frozen
 class WitnessSection:
-    """[witness]: [A third device with an SSH login](witness.md) decides which node goes on if the two lose each other.
-    It needs a `[service.NAME]` and `on_nodes = true`."""
+    """[witness]: [A third device with an SSH login](../guide/fencing.md#a-witness) decides which node goes on if the
+    two lose each other. It needs a `[service.NAME]` and `on_nodes = true`."""
 
     address: str
     """Where your machine and both nodes reach its SSH server. Values: name or address."""
@@ -21,7 +21,7 @@ class WitnessSection:
     interval: int = 20
     """How often each node tries the witness. Values: seconds, 2 to 3600."""
     watchdog: str = "auto"
-    """The nodes' [watchdog](witness.md#the-loser-leaves). `auto`: that of the hardware, else softdog.
+    """The nodes' [watchdog](../guide/fencing.md#the-loser-leaves). `auto`: that of the hardware, else softdog.
     Values: `"auto"`, `"none"`, path below /dev."""
     watchdog_timeout: int = 5
     """The watchdog is set to this. If the device that you name cannot tell its time, this value is believed.

@@ -1,7 +1,7 @@
 """Reads whether a node's firewall lets the peer reach the ports that it needs, and which commands would open them.
 
 iptables-legacy was run on a real kernel; nftables and firewalld are read from recorded forms
-(docs/how-it-is-proven.md). Only INPUT counts: `orchestrate` does not change what a node may send.
+(docs/internals/how-it-is-proven.md). Only INPUT counts: `orchestrate` does not change what a node may send.
 """
 
 from __future__ import annotations

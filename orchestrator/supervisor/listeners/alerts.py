@@ -77,7 +77,7 @@ class AlertMessage:
 
     @property
     def json_body(self) -> bytes:
-        """The JSON document that docs/alarms.md describes."""
+        """The JSON document that docs/reference/alarms.md describes."""
         told = [
             {
                 "id": alert_id(self.cluster, one),

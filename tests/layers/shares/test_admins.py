@@ -81,7 +81,7 @@ def test_a_lockout_from_before_is_named_widened_by_nobody_but_an_administrator_a
     assert codes(samba.tops(mends=True, old=share)) == ["mended", "narrow"]
     assert [samba.rights(user, "old") for user in ("anna", "bob")] == ["rw", ""]
     assert samba.acl("anna", "old", "/", "--set", ONLY_ANNA) == DENIED, "although she owns the folder"
-    (advised,) = re.findall(r"^    (smbcacls .*)", (PACKAGE / "docs/samba.md").read_text(), re.MULTILINE)
+    (advised,) = re.findall(r"^    (smbcacls .*)", (PACKAGE / "docs/guide/shares.md").read_text(), re.MULTILINE)
     samba.sh(advised.replace("192.0.2.50/files", "127.0.0.1/old").replace("boss", "boss%word"))
     samba.tops(mends=True, old=share)
     assert (samba.rights("bob", "old"), samba.tops(old=share)) == ("rw", [])

@@ -104,7 +104,7 @@ def test_existing_folders_stay_as_they_are(samba):
     assert (done.returncode, re.findall(r"/srv/files/old/(\w+)", done.stdout)) == (1, ["full", "shut"])
     assert samba.sh(TREE.format("/srv/files/old")) == before
     assert [samba.rights(user, "hers") for user in ("anna", "bob")] == ["rw", "r"]
-    (advised,) = re.findall(r"^    (find .*)", (PACKAGE / "docs/shares.md").read_text(), re.MULTILINE)
+    (advised,) = re.findall(r"^    (find .*)", (PACKAGE / "docs/guide/shares.md").read_text(), re.MULTILINE)
     samba.sh(advised.replace("FOLDER", "/srv/files/old/full"))
     samba.serve(full=Share(path="old/full"))
     assert not samba.ask("bob", "full", "put /etc/hosts new; del .a")
