@@ -53,7 +53,7 @@ def completion(shell: str | None, only_print: bool, as_json: bool) -> int:
         files = {
             place: script,
             share / SCHEMA: cluster_schema(),
-            **{share / "man" / "man1" / page: text for page, text in render_man_pages().items()},
+            **{share / "man" / f"man{page[-1]}" / page: text for page, text in render_man_pages().items()},
         }
         for path, text in files.items():
             _write_creating_folders(path, text)

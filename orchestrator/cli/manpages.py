@@ -1,16 +1,27 @@
-"""The man pages, from the texts that --help prints."""
+"""The man pages, from the texts that --help prints and from the descriptions of the keys of cluster.toml."""
 
 from __future__ import annotations
 
 import re
 
 import click
+from attrs import NOTHING
 
 from orchestrator import __version__
+from orchestrator.config.key_descriptions import describe_section
+from orchestrator.config.section_introspection import section_classes_by_heading
+from orchestrator.documentation_search import LINK
+from orchestrator.text.write_toml import toml_value
+
+CONFIG_INTRODUCTION = """One TOML file describes the cluster. It contains passwords, so give it the mode 600. Relative
+paths start at its folder.
+
+`orchestrate init` writes the file, and `orchestrate check --offline` lists its mistakes.
+`orchestrate explain configuration` shows an example."""
 
 
 def render_man_pages() -> dict[str, str]:
-    """Every page by its file's name: orchestrate.1, and orchestrate-COMMAND.1."""
+    """Every page by its file's name: orchestrate.1, orchestrate-COMMAND[-SUBCOMMAND].1, and cluster.toml.5."""
     from orchestrator.cli import COMMANDS, cli
 
     root = click.Context(cli, info_name="orchestrate")
@@ -21,15 +32,60 @@ def render_man_pages() -> dict[str, str]:
     found = {
         "orchestrate.1": _render_command_page(root, cli, "Start, watch and repair a pair of file servers")
         + f".SH COMMANDS\n{commands}"
+        + _see_also("cluster.toml.5"),
+        "cluster.toml.5": _render_config_page(),
     }
     for name, (_, short) in COMMANDS.items():
         command = cli.get_command(root, name)
         if command is not None:
             context = click.Context(command, info_name=name, parent=root)
-            found[f"orchestrate-{name}.1"] = (
-                _render_command_page(context, command, short) + ".SH SEE ALSO\n.BR orchestrate (1)\n"
-            )
+            found |= _render_with_subcommands(context, short)
     return found
+
+
+def _render_with_subcommands(ctx: click.Context, short: str) -> dict[str, str]:
+    """The page of a command, and one for each of its subcommands."""
+    command = ctx.command
+    found: dict[str, str] = {}
+    if isinstance(command, click.Group):
+        for name in command.list_commands(ctx):
+            inner = command.get_command(ctx, name)
+            if inner is not None and not inner.hidden:
+                context = click.Context(inner, info_name=name, parent=ctx)
+                found |= _render_with_subcommands(context, inner.get_short_help_str(200))
+    words = ctx.command_path.split()
+    related = _see_also(f"{'-'.join(words[:-1])}.1", *found)
+    return {f"{'-'.join(words)}.1": _render_command_page(ctx, command, short) + related, **found}
+
+
+def _see_also(*files: str) -> str:
+    pages = (file.rsplit(".", 1) for file in files)
+    return ".SH SEE ALSO\n" + ",\n".join(f".BR {_escape_troff(name)} ({part})" for name, part in pages) + "\n"
+
+
+def _render_config_page() -> str:
+    parts = [
+        f'.TH "CLUSTER.TOML" "5" "" "orchestrate {__version__}" "File Formats"',
+        ".SH NAME",
+        "cluster.toml \\- the description of a pair of file servers",
+        ".SH DESCRIPTION",
+        *_help_to_troff_paragraphs(CONFIG_INTRODUCTION),
+        ".SH SECTIONS",
+    ]
+    for section in map(describe_section, section_classes_by_heading().values()):
+        parts += [f".SS {section.heading}", *_help_to_troff_paragraphs(_without_markdown(section.text))]
+        for name, key in section.keys.items():
+            if key.default is NOTHING:
+                default = "Required."
+            else:
+                default = f"Default: {'not set' if key.default is None else toml_value(key.default)}."
+            lines = (key.meaning, f"Values: {key.values}. {default}")
+            parts += [f".TP\n.B {name}", "\n.br\n".join(_escape_troff(_without_markdown(line)) for line in lines)]
+    return "\n".join((*parts, _see_also("orchestrate.1")))
+
+
+def _without_markdown(text: str) -> str:
+    return LINK.sub(r"\1", text).replace("**", "").replace("`", "")
 
 
 def _render_command_page(ctx: click.Context, command: click.Command, short: str) -> str:

@@ -15,6 +15,7 @@ from click.shell_completion import ShellComplete
 from orchestrator.cli import COMMANDS, cli, main
 from orchestrator.cli.completion import SCRIPT_PATHS
 from orchestrator.cli.manpages import render_man_pages
+from tests.support.manual import manual_text
 
 TOML = (
     '[cluster]\nname = "x"\n[node.nas1]\naddress = "127.0.0.1"\n[node.nas2]\naddress = "127.0.0.2"\n[resource.r0]\n'
@@ -68,20 +69,30 @@ def test_one_command_installs_it(shell: str, tmp_path: Path, monkeypatch: pytest
     assert str(script) in capsys.readouterr().out
     assert f"_ORCHESTRATE_COMPLETE={shell}_complete" in script.read_text()
     assert (tmp_path / "man/man1/orchestrate-up.1").exists()
+    assert (tmp_path / "man/man5/cluster.toml.5").exists()
     if shutil.which(shell):
         subprocess.run([shell, "-n", str(script)], check=True)
 
 
 def test_a_man_page_says_what_help_says() -> None:
     pages = render_man_pages()
-    assert set(pages) == {"orchestrate.1", *(f"orchestrate-{name}.1" for name in COMMANDS)}
-    for name in COMMANDS:
-        command = cli.get_command(click.Context(cli), name)
+    commands = {name: cli.get_command(click.Context(cli), name) for name in COMMANDS}
+    for name, group in list(commands.items()):
+        commands |= {f"{name}-{word}": one for word, one in getattr(group, "commands", {}).items() if not one.hidden}
+    assert "versions-restore" in commands
+    assert set(pages) == {"orchestrate.1", "cluster.toml.5", *(f"orchestrate-{name}.1" for name in commands)}
+    for name, command in commands.items():
         assert command is not None
         text = re.sub(r"\\(.)", lambda found: {"e": "\\"}.get(found[1], found[1]), pages[f"orchestrate-{name}.1"])
         for option in (one for one in command.params if isinstance(one, click.Option) and not one.hidden):
             assert all(word in text for word in option.opts), (name, option.opts)
         assert (command.help or "").strip().splitlines()[0].strip("\b ")[:40] in text.replace("\n", " "), name
+
+
+def test_the_man_page_of_cluster_toml_has_each_key_of_the_manual() -> None:
+    page, listed = render_man_pages()["cluster.toml.5"], manual_text("configuration").partition("<!-- keys")[2]
+    assert re.findall(r"^\.B (\w+)$", page, re.MULTILINE) == re.findall(r"^\| `(\w+)`", listed, re.MULTILINE) != []
+    assert ".md" not in page
 
 
 def test_a_folder_that_cannot_be_written_leaves_the_script(
