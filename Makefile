@@ -57,7 +57,7 @@ PROGRAMS += chromium:chromium
 PROGRAMS += promtool:prometheus
 SERVICES += promtool:prometheus
 
-.PHONY: help demo test test-all quick check lint lab-test lab-counts torture obedient sim search crash mutants conformance ssh-matrix bench growth rooms docs pictures deb clean
+.PHONY: help demo test test-all quick check lint lab-test lab-counts torture obedient sim search crash mutants conformance ssh-matrix bench growth rooms docs site pictures deb clean
 
 SEEDS ?=
 STATE ?=
@@ -173,10 +173,14 @@ rooms: $(INSTALLED) ## which folder of the code imports which others
 	$(PY) -m tests.project.test_rooms
 
 docs: $(INSTALLED) ## write what docs/ has from the code: diagrams, layers, metrics, and the keys and schema of cluster.toml
-	$(PY) -m orchestrator.graph >docs/machines.md
+	$(PY) -m orchestrator.graph >docs/internals/machines.md
 	$(PY) -m orchestrator.config.schema >docs/cluster.schema.json
 	$(PY) -m tests.project.test_docs
 	$(PY) -m tests.supervisor.test_monitoring_docs
+
+site: $(INSTALLED) ## the manual as a web site with search, in dist/site; a broken link fails it
+	rm -rf dist/site
+	$(PY) -m sphinx --quiet --fail-on-warning --fresh-env --conf-dir fixtures/site --doctree-dir build/site . dist/site
 
 pictures: $(INSTALLED) $(TOOLS) ## make the pictures that README and docs/ show: of the page, and of a terminal
 	@eval "$$SHELL_HELPERS"
@@ -202,7 +206,7 @@ $(INSTALLED): pyproject.toml
 		echo "make: Python 3.11 or newer is needed, $(PYTHON) is $$($(PYTHON) -V 2>&1); name another: make PYTHON=python3.11" >&2; exit 2; }
 	echo "make: installing into .venv"
 	$(PYTHON) -m venv --clear .venv
-	$(PY) -m pip install -q -e '.[lab,test,dev]' </dev/null
+	$(PY) -m pip install -q -e '.[lab,test,dev,site]' </dev/null
 	echo "$$(pwd -P) $$($(PY) -V)" >$@
 
 $(TOOLS): Makefile | $(INSTALLED)
