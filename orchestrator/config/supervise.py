@@ -33,12 +33,12 @@ class AlertsSection:
     several channels."""
 
     command: tuple[str, ...] = ()
-    """A program that gets the alerts as [JSON](../guide/monitoring.md#the-document) on stdin. Values: words."""
+    """A program that gets the alerts as [JSON](alarms.md#the-document) on stdin. Values: words."""
     webhook: str = field(default="", repr=False)  # its path is often a password
     """Gets the same JSON by POST. The URL is never shown, because its path is often a password. Values: URL, a
     [secret](../guide/security.md#secrets-outside-clustertoml)."""
     webhook_secret_file: str = ""
-    """The secret that [signs each POST](../guide/monitoring.md#the-webhooks-signature). Empty: unsigned. Values:
+    """The secret that [signs each POST](alarms.md#the-webhooks-signature). Empty: unsigned. Values:
     path."""
     mail_to: tuple[str, ...] = ()
     """Sent with the machine's own sendmail. Values: mail addresses."""

@@ -155,7 +155,7 @@ def test_every_alarm_is_described() -> None:
 
 
 def test_the_example_of_a_document_is_one() -> None:
-    (text,) = re.findall(r"^```json\n(.*?)^```$", (DOCS / "guide/monitoring.md").read_text(), re.MULTILINE | re.DOTALL)
+    (text,) = re.findall(r"^```json\n(.*?)^```$", (DOCS / "reference/alarms.md").read_text(), re.MULTILINE | re.DOTALL)
     example, made = (
         json.loads(text),
         json.loads(AlertMessage("nas", "n", START, (Alert(SPLIT, AlertPhase.RAISED, START, START),)).json_body),
