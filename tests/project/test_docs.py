@@ -13,7 +13,7 @@ import click
 import pytest
 from attrs import NOTHING, fields, frozen
 
-from orchestrator import config
+from orchestrator import __version__, config
 from orchestrator.cli import COMMANDS, cli
 from orchestrator.config import service as service_config
 from orchestrator.config import stack_sections as stack_config
@@ -218,6 +218,11 @@ def test_the_readme_links_to_the_command_for_a_common_task(task: str, command: s
     ((page, anchor),) = re.findall(rf"\[{task}\]\(docs/([^#)]+)#?([^)]*)\)", README.read_text())
     headings = re.findall(r"^#+ (.*)$", (DOCS / page).read_text(), re.MULTILINE)
     assert command in section(page, next(one for one in headings if anchor in ("", slug(one))))
+
+
+def test_only_a_release_has_the_number_of_one() -> None:
+    newest = re.findall(r"^## (.*)$", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)[0]
+    assert newest == ("Unreleased" if __version__.endswith(".dev0") else __version__)
 
 
 def test_each_code_of_a_message_has_one_row() -> None:
