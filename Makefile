@@ -57,7 +57,7 @@ PROGRAMS += chromium:chromium
 PROGRAMS += promtool:prometheus
 SERVICES += promtool:prometheus
 
-.PHONY: help demo test test-all quick check lint lab-test lab-counts torture obedient sim search crash mutants conformance ssh-matrix bench growth rooms docs site pictures deb clean
+.PHONY: help demo test test-all release-check qemu quick check lint lab-test lab-counts torture obedient sim search crash mutants conformance ssh-matrix bench growth rooms docs site pictures deb clean
 
 SEEDS ?=
 STATE ?=
@@ -72,6 +72,9 @@ JOBS ?=
 LABS ?=
 SHOW ?=
 PROGRAM ?=
+LAYOUT ?=
+PROCESSORS ?=
+PACE ?=
 # The kernel of every lab that a target makes: unstable, release, a Debian package or a folder.
 KERNEL ?= $(ORCHESTRATE_KERNEL)
 export ORCHESTRATE_KERNEL := $(or $(abspath $(wildcard $(KERNEL))),$(KERNEL))
@@ -93,6 +96,13 @@ test: $(TOOLS) ## check, the tests that tell most, and three stories on real ker
 test-all: $(TOOLS) ## all other tests, and sim (hours); goes on where it was stopped; ONLY=no-kernels,sim,kernels; SHOW=1
 	exec $(PY) -m tests.tiers test-all $(TIER_OPTIONS) $(if $(LABS),--labs $(LABS)) $(if $(STATE),--state '$(STATE)') \
 		$(if $(SHOW),--show) -- $(PYTEST_ARGS)
+
+release-check: $(TOOLS) ## what a release needs beside `make test` (hours); goes on where it was stopped on the same commit; SHOW=1
+	exec $(PY) -m tests.tiers release-check $(if $(STATE),--state '$(STATE)') $(if $(SHOW),--show)
+
+qemu: $(TOOLS) ## set-up, power cuts and reboots on Debian's own kernel (hours without KVM); resumable; LAYOUT=both-serve; PROCESSORS=1
+	@eval "$$SHELL_HELPERS"
+	as_root $(PY) -m tests.lab.on_qemu $(if $(LAYOUT),--layout $(LAYOUT)) $(if $(PROCESSORS),--processors $(PROCESSORS)) $(if $(PACE),--pace $(PACE))
 
 QUICK := tests/goldens tests/witness/test_decisions.py $(addprefix tests/states/test_,gate.py invariants.py on_nodes.py problems.py step_kinds.py)
 

@@ -32,8 +32,8 @@ LINK_MBIT = 300
 """With more, the copy takes all of a node's one processor."""
 
 
-def in_the_lab(text):
-    for ours, theirs in IN_THE_LAB.items():
+def in_the_lab(text, names=IN_THE_LAB):
+    for ours, theirs in names.items():
         text = text.replace(ours, theirs)
     return text
 
@@ -50,12 +50,12 @@ def type_line(pair, place, line, answers):
     return type_at_terminal(pair, line, answers | sudo)
 
 
-def type_step(pair, text, *, patiently):
+def type_step(pair, text, *, patiently, names=IN_THE_LAB):
     """Returns the time at which each line was typed.
 
     `patiently`: the pair is at work by itself, so a command is repeated until it shows the page's words."""
     typed_at = {}
-    for block in re.findall(r"^```console\n(.*?)^```$", in_the_lab(text), re.MULTILINE | re.DOTALL):
+    for block in re.findall(r"^```console\n(.*?)^```$", in_the_lab(text, names), re.MULTILINE | re.DOTALL):
         for place, line, shown in re.findall(r"^(\w*)\$ (.*)\n((?:(?!\w*\$).*\n)*)", block, re.MULTILINE):
             start, good = time.time(), (0, SOMETHING_TO_DO)
             dialogue = [one for one in shown.splitlines()[:-1] if ": " in one]
@@ -77,17 +77,21 @@ def steps(page=ONE_SERVES):
     return re.split(r"^## ", manual_text(page), flags=re.MULTILINE)[1:]
 
 
+def prepare_blank_office(pair):
+    """What the tutorials take for granted: a login, a sudo that asks, and a client that can mount."""
+    install = "apt-get update && apt-get install -y --no-install-recommends cifs-utils"
+    pair.lab.run(CLIENT, install, timeout=600, check=True)
+    pair.both(f"echo owner:{SUDO_WORD} | chpasswd; rm /etc/sudoers.d/owner; sync")
+    pair.lab.limit(LINK_MBIT)
+    write_ssh_config(pair.lab, pair.folder, "10.99.0.11", "10.99.0.12")
+
+
 @contextmanager
 def blank_office(folder, disk, **more):
     spec = LabSpec(flavour="office-blank", disk=parse_size(disk), used=True, client=True, **more)
     with booted(folder / "lab", spec) as lab:
         made = Cluster(lab, folder, at=folder / "cluster.toml")
-        write_ssh_config(lab, folder, "10.99.0.11", "10.99.0.12")
-        lab.run(
-            CLIENT, "apt-get update && apt-get install -y --no-install-recommends cifs-utils", timeout=600, check=True
-        )
-        made.both(f"echo owner:{SUDO_WORD} | chpasswd; rm /etc/sudoers.d/owner")
-        lab.limit(LINK_MBIT)
+        prepare_blank_office(made)
         try:
             yield made
         finally:
