@@ -6,7 +6,7 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.problem import Problem, ProblemKind, Severity
 
-DISK_FAILING = ProblemKind("disk-failing", Severity.WARNING)
+DISK_FAILING = ProblemKind("disk-failing", Severity.WARNING, evidence_is_a_tally=True)
 
 
 def facts_with_failing_disk(facts: ClusterFacts, alarm: Problem) -> ClusterFacts:

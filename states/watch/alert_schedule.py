@@ -70,7 +70,8 @@ def alarm_text_for_comparison(alarm: Problem) -> str:
         matters = alarm.severity is not Severity.NOTICE and found[1].endswith("iB")
         return str(int(float(found[0])).bit_length()) if matters else "some"
 
-    text = "\n".join((alarm.severity.value, alarm.what, alarm.evidence, alarm.remedy))
+    evidence = "" if alarm.kind.evidence_is_a_tally else alarm.evidence
+    text = "\n".join((alarm.severity.value, alarm.what, evidence, alarm.remedy))
     return _NUMBER.sub(coarsen_number, _TIME_SPAN.sub("some time", text))
 
 
@@ -115,7 +116,7 @@ def _update_persisting_alarm(
     one: ActiveAlarm, alarm: Problem, now: float, repeat: float
 ) -> tuple[ActiveAlarm, AlertPhase | None]:
     one = evolve(one, told=min(one.told, now))  # the clock may have been set back
-    said = one.outdated or alarm_text_for_comparison(one.alarm)
+    said = one.outdated or alarm_text_for_comparison(evolve(one.alarm, kind=alarm.kind))  # a stored kind is bare
     after = evolve(one, alarm=alarm, gone=None, outdated="" if alarm_text_for_comparison(alarm) == said else said)
     if alarm.severity.rank > one.alarm.severity.rank:
         return after, AlertPhase.RAISED

@@ -9,7 +9,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from states.abilities.versions.problems import VERSIONS_LOST, GuardReport, version_problems
-from states.health.problem_kinds import SPLIT_BRAIN
+from states.abilities.versions.reach import reach_problem
+from states.health.problem_kinds import SPLIT_BRAIN, alarm_from_record, alarm_to_record
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.resync_estimate import format_time_left
 from states.watch.alert_schedule import (
@@ -152,6 +153,17 @@ def test_an_alarm_that_only_grows_older_is_not_corrected() -> None:
         return (*lost, old, evolve(AWAY, what=f"no version was taken for {hours} hours"))
 
     assert {at for at, _, _ in told([(3600.0 * hours, aged(hours)) for hours in range(3, 100)])} == {3 * 3600.0}
+
+
+def test_the_owner_is_told_once_that_versions_give_way_each_hour_also_across_a_restart() -> None:
+    def short(hours: int) -> tuple[Problem, ...]:
+        gave_way = tuple((3600 * hour, 3600 * hour + 1) for hour in range(hours))
+        return (reach_problem("r0", [GuardReport("nas01", gave_way=gave_way)], 3600.0 * hours, 1 << 30, str),)
+
+    assert short(1) != short(2)
+    assert len(told([(3600.0 * hours, short(hours)) for hours in range(1, 300)])) == 1
+    stored = ActiveAlarm(alarm_from_record(alarm_to_record(short(1)[0])), 0.0, 0.0)
+    assert update_alarms_and_alerts((stored,), short(2), 7200.0)[1] == ()
 
 
 def test_reminders_and_corrections_go_on_after_the_clock_was_set_back() -> None:

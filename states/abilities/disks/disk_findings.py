@@ -10,7 +10,7 @@ from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity
 from states.model.remedy import advise_decision
 
 DISK_UNKNOWN = ProblemKind("disk-unknown", Severity.NOTICE)
-DISK_WORN = ProblemKind("disk-worn", Severity.NOTICE)
+DISK_WORN = ProblemKind("disk-worn", Severity.NOTICE, evidence_is_a_tally=True)
 WORN_PERCENT = 90
 
 

@@ -16,7 +16,7 @@ from states.model.goal import Goal
 from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity
 from states.model.remedy import CHECK, STATUS, Advice, ManualTask, ManualTaskKind, advise_repair, orchestrate_command
 
-SYSTEM_DISK_FAILING = ProblemKind("system-disk-failing", Severity.WARNING)
+SYSTEM_DISK_FAILING = ProblemKind("system-disk-failing", Severity.WARNING, evidence_is_a_tally=True)
 RAID_DEGRADED = ProblemKind("raid-degraded", Severity.WARNING)
 ALARM_KINDS = (DISK_FAILING, SYSTEM_DISK_FAILING, RAID_DEGRADED)
 MANY_REPLACED_SECTORS = 100

@@ -10,7 +10,7 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_decision
 from states.model.size_format import format_size
 
-VERSIONS_SHORT = ProblemKind("versions-short", Severity.WARNING)
+VERSIONS_SHORT = ProblemKind("versions-short", Severity.WARNING, evidence_is_a_tally=True)
 WEEK_SECONDS = 7 * DAY_SECONDS
 LEAST_SECONDS_FOR_FORECAST = 3 * DAY_SECONDS
 MOST_NAMED = 3
