@@ -16,7 +16,9 @@ from orchestrator.abilities.rehearsal.trials import Trial
 from orchestrator.render import print_cluster_state
 from orchestrator.transport import CommandExited
 from states.abilities.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
-from states.abilities.repair.plan import RepairPolicies
+from states.abilities.rehearsal.problems import rehearsal_problems
+from states.abilities.repair.plan import RepairPolicies, SupervisorDecision
+from states.health.assessment import Assessment
 from states.health.take_over_readiness import TakeOver
 from states.health.what_if import Forecaster
 from states.model.drill_record import DrillRecord, DrillResult
@@ -25,6 +27,7 @@ from states.model.remedy import UP
 from states.model.running_config import RecordsOnNode
 from states.planning.move_target import refuse_unfit_move_target
 from states.planning.next_step_advice import next_step
+from states.watch.alarm_timing import AlarmTimer, Moment
 from states.watch.cluster_health import HealthLevel, judge_health
 from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, changed, installed, lost, repaired, with_tickets
 
@@ -62,6 +65,15 @@ def test_any_other_standby_is_not_and_is_tried_all_the_same(rehearsal, alarms):
     facts = having(OTHER, rehearsal=rehearsal)
     assert told(facts) == ((), TakeOver.NOT_READY, HealthLevel.WARNING, alarms)
     assert repaired(lost(facts, ONE))[0] == repaired(lost(WHOLE, ONE))[0] != []
+
+
+@pytest.mark.parametrize(
+    ("rehearsal", "raised_at"), [(Rehearsal(5, True, (NO_UNIT,)), 0), (Rehearsal(STALE_SECONDS + 1, True), 180)]
+)
+def test_a_supervisor_that_is_silent_for_a_busy_minute_calls_no_person(rehearsal, raised_at):
+    health, timer = Assessment(GOAL, having(OTHER, rehearsal=rehearsal)), AlarmTimer(RepairPolicies())
+    decision = SupervisorDecision(alarms=tuple(rehearsal_problems(health.facts)))
+    assert next(at for at in range(0, 300, 10) if timer.standing_alarms(Moment(health, decision, at), {})) == raised_at
 
 
 def test_a_standby_that_is_still_checking_frightens_nobody_and_has_a_next_step():

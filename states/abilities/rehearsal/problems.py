@@ -13,8 +13,15 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_repair
 
 NOT_READY = ProblemKind("not-ready", Severity.WARNING)
+SILENT_SUPERVISOR = ProblemKind(NOT_READY.code, Severity.WARNING, must_last_seconds=180.0)
+"""A supervisor renews no result while its node is too busy to be read, and a large copy can keep a node so for minutes."""
 FIRST_RESULT_SECONDS = 600.0
 """After a boot."""
+NO_RESULT = FailedTrial(
+    "has a supervisor that does not work",
+    f"it has reported no result of its trials for more than {STALE_SECONDS} s",
+    "read `journalctl -u orchestrate-node` and `df / /run`, and type `systemctl restart orchestrate-node`",
+)
 
 
 def rehearsal_of(node: NodeFacts) -> Rehearsal | None:
@@ -31,9 +38,7 @@ def failed_trials(node: NodeFacts) -> tuple[FailedTrial, ...]:
     silent = node.uptime > FIRST_RESULT_SECONDS if found.age_seconds is None else found.age_seconds > STALE_SECONDS
     if not silent:
         return found.failures
-    said = f"it has reported no result of its trials for more than {STALE_SECONDS} s"
-    task = "read `journalctl -u orchestrate-node` and `df / /run`, and type `systemctl restart orchestrate-node`"
-    return (*found.failures, FailedTrial("has a supervisor that does not work", said, task))
+    return (*found.failures, NO_RESULT)
 
 
 def _failures_of_take_over(node: NodeFacts) -> list[FailedTrial]:
@@ -82,4 +87,4 @@ def rehearsal_problems(facts: ClusterFacts, kept: frozenset[str] = frozenset()) 
             advice = repair if first.task else Advice(f"to repair {node.name}", UP)
             when = "after its next boot" if first.at_boot else "without its peer"
             what = f"{node.name} may not serve {when}, because it {first.what}"
-            yield Problem(NOT_READY, node.name, what, first.said, advice)
+            yield Problem(SILENT_SUPERVISOR if first is NO_RESULT else NOT_READY, node.name, what, first.said, advice)
