@@ -21,34 +21,30 @@ no_lockspace() {
 	for space in /sys/kernel/dlm/*; do [ ! -d "$space" ] || { printf 'lockspace %s is in use\n' "${space##*/}"; return 76; }; done
 }
 
-# A restart of one of these below a GFS2 gets the node fenced, or hangs. Their packages do that when they are updated.
-LOCKING_UNITS='corosync dlm lvmlockd'
-
-refuse_manual_stops() { # a shutdown still stops them
+# Below a GFS2, a restart of corosync, dlm or lvmlockd gets the node fenced, or hangs. Their packages do that when they are updated.
+refuse_stops() { # yes|no. A shutdown still stops them
 	local unit file
-	for unit in $LOCKING_UNITS; do
+	for unit in corosync dlm lvmlockd; do
 		file=${LOCKING_DROP_IN%UNIT*}$unit${LOCKING_DROP_IN#*UNIT}
-		mkdir -p "${file%/*}" && printf '# To restart: orchestrate restart --rolling\n[Unit]\nRefuseManualStop=yes\n' >"$file" || return
+		mkdir -p "${file%/*}" && printf '[Unit]\nRefuseManualStop=%s\n' "$1" >"$file" || return
 	done
 	systemctl daemon-reload
 }
 
-stop_locking_unit() { # UNIT. systemd is asked, because an earlier try may have ended before the reload
-	local unit
-	for unit in $LOCKING_UNITS; do rm -f "${LOCKING_DROP_IN%UNIT*}$unit${LOCKING_DROP_IN#*UNIT}"; done
-	case $(systemctl show -p RefuseManualStop "$1") in *=yes) systemctl daemon-reload ;; esac
+stop_lock_unit() { # UNIT. systemd is asked, because an earlier try may have ended before the reload
+	case $(systemctl show -p RefuseManualStop "$1") in *=yes) refuse_stops no ;; esac
 	service stop "$1"
 }
 
 # IDS of nodes that are known to be off: two_node waits for all once, and for them it must not (votequorum(5)). What runs with
 # an older configuration is started anew; nothing may hold a lock then.
 start_corosync() {
-	if running corosync; then no_lockspace && stop_locking_unit corosync || return; fi
+	if running corosync; then no_lockspace && stop_lock_unit corosync || return; fi
 	service start corosync || return
 	[ $# = 0 ] || corosync-cmapctl -s quorum.cancel_wait_for_all u8 1 || return
 	await 25 corosync-quorumtool -s
 }
-stop_corosync() { stop_locking_unit corosync; }
+stop_corosync() { stop_lock_unit corosync; }
 # IDS of nodes that are known to be off, or have no lock manager: without a word it would wait post_join_delay for each node of
 # corosync.conf that does not join it, and then have it fenced (dlm 4.2.0, daemon_cpg.c, startup_nodes).
 start_dlm() {
@@ -57,4 +53,4 @@ start_dlm() {
 	for id; do dlm_tool fence_ack "$id" || return; done
 }
 dlm_answers() { case $(dlm_tool status 2>&1) in *"quorate 1"*) ;; *) return 1 ;; esac; }
-stop_dlm() { no_lockspace && stop_locking_unit dlm; } # with one in use it stays, and only its fencing dies (seen: dlm 4.2.0)
+stop_dlm() { no_lockspace && stop_lock_unit dlm; } # with one in use it stays, and only its fencing dies (seen: dlm 4.2.0)

@@ -14,8 +14,8 @@ lvm_reads() { # FILE: alone, as LVM's only configuration; in a shell of its own
 	[ "$1" = 0 ] || printf '%s\n' "$said"
 	return "$1"
 }
-start_lvmlockd() { refuse_manual_stops && service start lvmlockd && await 10 test -S /run/lvm/lvmlockd.socket; }
-stop_lvmlockd() { stop_locking_unit lvmlockd; }
+start_lvmlockd() { refuse_stops yes && service start lvmlockd && await 10 test -S /run/lvm/lvmlockd.socket; }
+stop_lvmlockd() { stop_lock_unit lvmlockd; }
 
 create_vg() { # VG MINOR: only over nothing
 	at_primary "$2" || return

@@ -4,6 +4,8 @@
 
 # DRBD tries to connect every 10 s, give or take 3.
 RECONNECT_SECONDS=20
+# Set by `wait_out_flap`.
+flap_end=''
 
 is_still_member() { has_lock_connection && ! has_left_corosync; }
 

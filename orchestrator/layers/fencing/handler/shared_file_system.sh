@@ -111,7 +111,7 @@ try_in_background() { # TIME DELAY: succeeds as soon as the victim is off. So a 
 }
 
 mode_drbd() {
-	local since began flap_end delay=0
+	local since began delay=0
 	if [ -n "${DRBD_PEER:-}" ]; then find_victim name "$DRBD_PEER"; else find_peer || exit 1; fi
 	orchestrate_promotes && is_known_off && exit 7
 	if peer_left_without_disk; then # if it was still a member, the lock manager has it fenced
