@@ -180,7 +180,7 @@ def main(layouts, processors, pace, slowed):
             continue
         lab = Lab(folder / "lab")
         if stages_left(folder):
-            office = {"flavour": BLANK_OFFICE, "disk": 512, "used": True, "client": True}
+            office = {"flavour": BLANK_OFFICE, "disk": 1024, "used": True, "client": True}
             spec = LabSpec(qemu=True, processors=processors, pace=pace, **office)
             lab.up(None if lab.layout.state.exists() else spec)
             again = (sys.executable, "-u", "-m", "tests.lab.on_qemu", "--layout", layout, "--on-the-labs-clock")

@@ -37,7 +37,7 @@ def pair(request, tmp_path_factory):
     """Its first `up` is interrupted twice."""
     folder = tmp_path_factory.mktemp("room")
     with (
-        blank_office(folder, "512M", packages=("unattended-upgrades", "needrestart")) as made,
+        blank_office(folder, "1G", packages=("unattended-upgrades", "needrestart")) as made,
         pytest.MonkeyPatch.context() as patch,
     ):
         patch.setenv("HOME", str(folder))
