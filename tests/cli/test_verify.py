@@ -195,14 +195,14 @@ def test_an_interrupted_repair_saves_the_blocks_before_they_are_overwritten(
     lost = pair().with_node(pair().node(BAD).with_side("r0", ResourceOnNode(BAD).changed(configured=False)))
     seen = [pair()]
 
-    async def looks(_: Config) -> ClusterFacts:
+    async def looks(_: Invocation) -> ClusterFacts:
         return seen[-1]
 
     def goes(_: Invocation, goal: Goal) -> None:
         done.append(goal.direction.value)
         seen.append(pair() if goal.direction is Direction.UP else lost)
 
-    async def compares(_: Config, resource: str, invocation: Invocation) -> VerifyOutcome:
+    async def compares(invocation: Invocation, resource: str) -> VerifyOutcome:
         assert worst_pair(seen[-1], WANTED, RunLedger()).is_connected, "refused: verify-at-rest"
         differ = Direction.UP.value not in done
         invocation.journal.write(
@@ -210,23 +210,23 @@ def test_an_interrupted_repair_saves_the_blocks_before_they_are_overwritten(
         )
         return VerifyOutcome("r0", BAD, VerifyLogResult(True, int(differ), ((7, 1),) * differ), 4, 1.0)
 
-    async def keeps(_: Config, __: str, ___: int, ____: str, blocks: Extents, _____: Path) -> None:
+    async def keeps(_: Invocation, __: str, ___: int, ____: str, blocks: Extents, _____: Path) -> None:
         done.append(f"save {blocks.runs}")
         if done.count(done[-1]) == 1:
             raise SaveFailedError("the disk is full")
 
-    async def reads(_: Config, __: str, ___: str, volumes: tuple[int, ...]) -> None:
+    async def reads(_: Invocation, __: str, ___: str, volumes: tuple[int, ...]) -> None:
         done.append(f"read {volumes}")
 
+    monkeypatch.setattr("orchestrator.cli.verify.read_config", lambda _: config)
+    monkeypatch.setattr(Invocation, "look", looks)
     for name, instead in {
-        "read_config": lambda _: config,
-        "connect_and_look_at_nodes": looks,
         "run_to_goal": goes,
         "_run_online_verify": compares,
         "_save_bad_side_blocks": keeps,
         "_make_good_side_newer": reads,
     }.items():
-        monkeypatch.setattr(f"orchestrator.cli.verify.{name}", instead)
+        monkeypatch.setattr(f"orchestrator.abilities.verify.repair.{name}", instead)
     typed = partial(CliRunner().invoke, verify, ["r0", "--repair", BAD], obj={"log": None}, standalone_mode=False)
     assert isinstance(typed().exception, SaveFailedError)
     if by_hand:
