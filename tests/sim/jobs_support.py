@@ -189,6 +189,16 @@ JOBS = {
         5,
         lambda _, programs: programs.done.index("finish") < programs.done.index("restore"),
     ),
+    "backup-restore": JobCase(
+        ("backups", "restore", "files/Müller's offer", "--at", "2026-02-01", "--yes"),
+        5,
+        lambda _, programs: programs.done.index("finish") < programs.done.index("file-restore"),
+    ),
+    "undo-damage": JobCase(
+        ("ransomware", "restore", "--yes"),
+        5,
+        lambda _, programs: "ransomware.undo" in programs.done and not programs.incident.is_undecided,
+    ),
 }
 
 

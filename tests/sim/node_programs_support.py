@@ -3,6 +3,7 @@
 Each call needs its connection, so a command that is cut off gets no further. tests/lab kills the real ones.
 """
 
+import json
 import time
 from contextlib import ExitStack, contextmanager
 from functools import partial, partialmethod
@@ -12,12 +13,13 @@ from attrs import evolve
 
 from fixtures.sim.layers.stage import NAMES
 from orchestrator.abilities.audit import samba_lines
-from orchestrator.abilities.backup import start
+from orchestrator.abilities.backup import get_back, start
 from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
+from orchestrator.abilities.ransomware import job as ransomware
 from orchestrator.abilities.snapshots import view
 from orchestrator.abilities.versions import convert, pair, restore, take
 from orchestrator.abilities.versions.paths import PathInMount
-from orchestrator.cli import common, history, versions
+from orchestrator.cli import backup_files, common, history, versions
 from orchestrator.config import validate_versions
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.versions import VersionsSection
@@ -26,12 +28,18 @@ from orchestrator.file_server.samba import share_lines, vfs_modules
 from orchestrator.node_call import NodeShell, call_node, output_of
 from states.abilities.backup.record import BackupRecord, GoodBackup
 from states.abilities.backup.restore import StoredBackup
+from states.abilities.ransomware.incident import Client, Incident
 from states.abilities.versions.layout import BackingVolume
 from states.abilities.versions.problems import GuardReport, NamedPool
 from states.abilities.versions.room import PoolUse
 
 GIB, OLD_VERSION, STORED = 1 << 30, 1_700_000_000, "2026-01-31T21:00:00Z"
 ABILITIES = {"versions": VersionsSection(), "backup": BackupSection("/mnt/backups", "a-password")}
+
+INCIDENT = Incident(
+    "one", OLD_VERSION + 9, OLD_VERSION + 1, NAMES[0], Client("bob", "192.0.2.31"), 20, ("files/offer",)
+)
+CHANGES = {"counts": {"changed": 1}, "listed": [], "written_bytes": 1, "seen": 1}
 
 
 async def reach(transport, node):
@@ -45,6 +53,7 @@ class NodePrograms:
     def __init__(self, config):
         self.config, self.done, self.meanwhile = config, [], {}
         self.versions, self.record, self.restored = [OLD_VERSION], BackupRecord(), ""
+        self.incident = INCIDENT
         thin = BackingVolume("", "", "pair/r0", 80 << 20, 0, "pair/pool", 200 << 20, (2, 3, 31), True)
         self.volumes = {node: evolve(thin, node=node) for node in NAMES}
 
@@ -63,6 +72,10 @@ class NodePrograms:
             self.volumes[shell.node] = evolve(volume, pool_kib=int(words[1]))
         elif word == "finish":
             self.versions.append(int(words[2]))
+        elif word == "show_incidents":
+            return json.dumps(self.incident.to_json())
+        elif word == "deliver":
+            self.incident = evolve(self.incident, restored_at=time.time())
         elif word == "begin":
             return "\n".join((str(int(time.time())), *(f"1 {mount}" for mount in words)))
         return {"thaw": "held /files\n1 2\n", "freed_bytes": str(79 * GIB)}.get(word, "")
@@ -78,7 +91,7 @@ class NodePrograms:
         if what == "read its versions":
             return [{"at": None, "kind": "file"}]
         await self.change(transport, node, word if writes else "compare")
-        return [] if word == "delete" else {"counts": {"changed": 1}, "listed": [], "written_bytes": 1, "seen": 1}
+        return [] if word == "delete" else CHANGES
 
     async def snapshot(self, chosen, _size):
         await self.change(chosen.remote.transport, chosen.node, "snapshot")
@@ -100,6 +113,11 @@ class NodePrograms:
                 "restoring": "",
                 "restored": self.restored,
             }
+        if call == "plan_restore":
+            job = {"backup": more["backups"][-1], "is_copy": False, "planned_at": time.time_ns()}
+            return {"outcome": "planned", "job": job, "changes": CHANGES, "free_bytes": 9 * GIB}
+        if call == "restore_result":
+            return CHANGES
         if more.get("kind") == "backup":
             self.record = evolve(self.record, backup=GoodBackup(more["at"], node, 1, 1, 1, 1), storing_on="")
         self.restored = STORED if more.get("kind") == "restore" else self.restored
@@ -119,6 +137,11 @@ class NodePrograms:
         async def volume(_config, _transport, node):
             return self.volumes[node]
 
+        def parse_path(config, text):
+            return PathInMount(next(iter(config.mounts)), (text.partition("/")[2],), "files")
+
+        stored = {StoredBackup(STORED, "sim", 1, {}): {"time": STORED, "ids": dict.fromkeys(self.config.mounts, "id")}}
+
         def method(stand_in):
             return partialmethod(partial(stand_in))
 
@@ -126,9 +149,9 @@ class NodePrograms:
             for owner, name, stand_in in (
                 (NodeShell, "call", method(self.shell)),
                 (convert, "read_backing_volume", volume),
-                *((module, "read_reports", self.reports) for module in (take, pair)),
-                *((module, "run_on_node", self.versions_program) for module in (restore, pair)),
-                (versions, "parse_path", lambda _, text: PathInMount("files", (text.partition("/")[2],), "files")),
+                *((module, "read_reports", self.reports) for module in (take, pair, get_back)),
+                *((module, "run_on_node", self.versions_program) for module in (restore, pair, ransomware)),
+                *((module, "parse_path", parse_path) for module in (versions, backup_files)),
                 (view, "_plan_snapshots", self.snapshot),
                 (view, "_first_with_mounts", self.mounts),
                 (view, "_mount_snapshots", self.mount_snapshots),
@@ -143,7 +166,7 @@ class NodePrograms:
                 (BackupNodes, "call", method(self.backup_program)),
                 (BackupNodes, "read", method(self.known_backups)),
                 (BackupNodes, "keep", method(self.keep_record)),
-                (BackupNodes, "list_backups", mock.AsyncMock(return_value={StoredBackup(STORED, "sim", 1, {}): {}})),
+                (BackupNodes, "list_backups", mock.AsyncMock(return_value=stored)),
             ):
                 stack.enter_context(mock.patch.object(owner, name, stand_in))
             yield self

@@ -24,6 +24,8 @@ ALL = set(COMMANDS) - {"version", "wipe-versions"}
 REFUSED = {
     **dict.fromkeys(("update", "restart", "conversion", "drill", "rebuild"), ALL),
     "restore": {"update", "restart", "drill", "restore", "down", "apply", "wipe-versions"},
+    "undo-damage": {"update", "restart", "drill", "undo-damage", "down", "apply", "wipe-versions"},
+    "backup-restore": {"update", "restart", "drill", "backup-restore", "down", "apply"},
     "backup": {"backup"},
     "own-backup": {"own-backup"},
     "version": {"version"},
