@@ -41,8 +41,9 @@ def pair(request, tmp_path_factory):
 
 
 def open_to_all(pair, folder):
-    """The client's root is nobody."""
-    pair.lab.run(serving(pair), f"setfacl -R -m u:nobody:rwX {TOP}/{folder}", check=True)
+    """The client's root is nobody. Large files have to inherit this: see the hazard "No room for an ACL on GFS2"."""
+    script = f"mkdir -p {TOP}/{folder} && setfacl -R -m u:nobody:rwX,d:u:nobody:rwX {TOP}/{folder}"
+    pair.lab.run(serving(pair), script, check=True)
 
 
 def test_the_next_version_shows_the_damage(pair):
@@ -59,8 +60,8 @@ def test_the_next_version_shows_the_damage(pair):
 
 
 def test_all_clients_are_stopped_before_the_last_good_version_would_go(pair):
-    office_work(pair, serving(pair), "fill", f"{TOP}/scans", "85")
     open_to_all(pair, "scans")
+    office_work(pair, serving(pair), "fill", f"{TOP}/scans", "85")
     wanted, at = documents(pair, f"{TOP}/scans"), take(pair)
     pair.both("systemctl stop orchestrate-node")
     count = int(office_work(pair, CLIENT, "damage", "/mnt/scans", "overwrite"))
