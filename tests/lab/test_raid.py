@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from attrs import define
 
@@ -21,7 +23,8 @@ modprobe raid1 && mdadm --create /dev/md0 --run --assume-clean --level=1 --raid-
 class MirroredPair(OwnPair):
     def config(self):
         path = super().config()
-        path.write_text(path.read_text().replace("/dev/ubdb", "/dev/md0"))
+        without_second_disk = re.sub(r"(?ms)^\[resource\.r1\].*?(?=^\[(?!resource\.r1)|\Z)", "", path.read_text())
+        path.write_text(without_second_disk.replace("/dev/ubdb", "/dev/md0"))
         return path
 
     def raid_alerts(self, status):
