@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from functools import cache
 
 import anyio
 from anyio.abc import TaskGroup
@@ -150,6 +151,7 @@ class LeaseHolder:
     async def _wait_and_acquire_on_node(self, name: str, answers: dict[str, NodeReply]) -> None:
         """Ask for one node's lease until it is free, and look at the node. Stops asking if the holder renews it."""
         over, least = "-", LEASE_TTL_SECONDS + 1
+        say_once = cache(self.watch.show_message)
         while True:
             answer = answers[name] = await self.remote.try_take_lease(name, self.holder, over)
             if answer.epoch is not None:
@@ -158,9 +160,7 @@ class LeaseHolder:
                 answers[name] = await self.remote.take_lease_and_look(name, self.holder, over, zeros=True)
                 return
             if is_supervisor_holder(answer.held.holder) and not self.is_dead(answer.held.holder):
-                self.watch.show_message(
-                    f"The supervisor is repairing something on {name}. Waiting until its current step has ended."
-                )
+                say_once(f"The supervisor is repairing something on {name}. Waiting until its current step has ended.")
                 await anyio.sleep(SUPERVISOR_RETRY_SECONDS)
                 continue
             if answer.held.left > least:
@@ -168,7 +168,7 @@ class LeaseHolder:
             least = answer.held.left
             over = answer.held.holder if self.is_dead(answer.held.holder) else "-"
             if over == "-":
-                self.watch.show_message(f"{describe_lease_holder(answer.held)}. Waiting for it to end.")
+                say_once(f"{describe_lease_holder(answer.held)}. Waiting for it to end.")
                 await anyio.sleep(RETRY_SECONDS)
 
     def check_still_held(self, answer: NodeReply, asked: float = 0.0) -> None:
