@@ -14,7 +14,7 @@ from typing import Any
 
 import anyio
 import click
-from attrs import asdict, evolve, frozen
+from attrs import evolve
 
 from orchestrator.abilities.recovery.archive import free_bytes
 from orchestrator.abilities.recovery.archive_room import (
@@ -25,22 +25,22 @@ from orchestrator.abilities.recovery.archive_room import (
 from orchestrator.abilities.recovery.assess import assess_chosen_pair, assess_resources
 from orchestrator.abilities.recovery.assessment_json import assessment_as_json
 from orchestrator.abilities.recovery.cancel_victim_choice import withdraw_victim
+from orchestrator.abilities.recovery.carry_out import (
+    RecoveryReportWriter,
+    SaveOptions,
+    carry_out_recovery,
+    why_files_unreadable,
+)
 from orchestrator.abilities.recovery.compare_files import approximate_file_report
 from orchestrator.abilities.recovery.discard_consent import OperatorChoice, decide_consents, refuse_if_split_unknown
 from orchestrator.abilities.recovery.file_changes import FileReport
-from orchestrator.abilities.recovery.power_cycle import VictimPowerCycler, recovery_with_hung_victim
 from orchestrator.abilities.recovery.print_file_report import print_file_table
 from orchestrator.abilities.recovery.report import (
-    FinishedRecovery,
     archive_folder_name,
     how_to_get_files_back,
-    records_since_consent,
-    unreported_recovery,
-    write_report,
 )
 from orchestrator.abilities.recovery.save_request import VictimAndSurvivor
 from orchestrator.abilities.recovery.served import describe_served
-from orchestrator.abilities.recovery.victim_saver import VictimSaver
 from orchestrator.cli import completers
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import (
@@ -56,28 +56,21 @@ from orchestrator.cli.common import (
 from orchestrator.cli.invocation import open_invocation
 from orchestrator.cli.up_down import print_run_outcome
 from orchestrator.config import Config
-from orchestrator.errors import ConfigError, OrchestrateError, RefusedError, StepFailedError
-from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.render.progress_screen import ProgressScreen
+from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.render.split_brain import print_split_brain_assessment
-from orchestrator.run.engine import Engine
 from orchestrator.run.job import JobSite
-from orchestrator.run.journal import Journal, last_known_identifiers
+from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.abilities.recovery.assessment import (
     SplitBrainAssessment,
-    assess_split_brain,
     goal_for_single_resource,
-    is_recovery_complete,
 )
-from states.abilities.recovery.rules import hung_layer_names
 from states.diagnosis import diagnose_without_evidence
 from states.machines.requests import COMPARE_FILES
 from states.machines.resource import worst_pair
 from states.model.consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, GoalReached, RunLedger
-from states.model.layer_names import plain_name
 from states.model.size_format import format_size
 from states.model.state_enums import Direction
 from states.rules.config_safety_rules import refuse_unsupported_definition
@@ -180,26 +173,6 @@ def recover_splitbrain(
     return _recover(obj, config, names, look, (victim, shown), saving, every=every, as_json=as_json, quiet=quiet)
 
 
-@frozen
-class SaveOptions:
-    """What the command line says about the archives. See VictimSaver."""
-
-    folder: Path
-    waived: str
-    image: bool
-    read_all: bool
-    changed_parts: bool
-
-    def room(
-        self, goal: Goal, facts: ClusterFacts, found: SplitBrainAssessment, victim: str, files: dict[str, FileReport]
-    ) -> ArchiveRoom:
-        """Return the room that the victim's archive needs. The files of a hung node do not count as unlistable, because
-        they can be listed after its power cycle."""
-        report = None if _why_files_unreadable(goal, facts, found) else files.get(found.token)
-        room = ArchiveRoom.of_victim(facts, found, victim)
-        return evolve(room, files=report, image=self.image, changed_parts=self.changed_parts)
-
-
 def _recover(
     obj: dict[str, Path | None],
     config: Config,
@@ -240,15 +213,8 @@ def _recover(
                 print_run_outcome(config, GoalReached(), facts, 0, as_json=True, quiet=quiet)
             return 0
         _refuse_without_room(config, whole, facts, found, consents, saving, quiet=quiet)
-        _write_consents_to_journal(journal, found, consents)
-        saves = partial(VictimSaver, config, consents=consents, watch=screen, **asdict(saving))
-        outcome = anyio.run(_run_recovery, config, evolve(whole, consents=consents), journal, screen, saves)
-        for consent in consents:
-            if isinstance(outcome[0], GoalReached) or is_recovery_complete(goal, outcome[1], consent.resource):
-                reports.write(consent, goal, outcome[1], found)
-    if not isinstance(outcome[0], GoalReached):
-        raise outcome[0]
-    print_run_outcome(config, outcome[0], *outcome[1:], as_json=as_json, quiet=quiet)
+        recovered = carry_out_recovery(typed, goal, evolve(whole, consents=consents), found, saving)
+    print_run_outcome(config, recovered.reached, recovered.facts, recovered.steps_sent, as_json=as_json, quiet=quiet)
     for consent in () if as_json or quiet else consents:
         click.echo(how_to_get_files_back(consent.victim, saving.folder / archive_folder_name(consent)), nl=False)
     return 0
@@ -342,48 +308,6 @@ def _read_goal_and_facts(
     return goal, facts
 
 
-@frozen
-class RecoveryReportWriter:
-    """Writes the report of each recovery that has ended into `folder`, beside the archives."""
-
-    journal: Journal
-    folder: Path
-    screen: ProgressScreen
-
-    def write_missing_reports(
-        self, goal: Goal, facts: ClusterFacts, found: tuple[SplitBrainAssessment, ...]
-    ) -> tuple[str, ...]:
-        """Write the reports that an interrupted run did not write. Returns their resources."""
-        written = []
-        for one in found:
-            consent = (
-                unreported_recovery(self.journal.past, one.resource, self.folder)
-                if is_recovery_complete(goal, facts, one.resource)
-                else None
-            )
-            if consent is not None:
-                self.write(consent, goal, facts, found)
-                written.append(one.resource)
-        return tuple(written)
-
-    def write(self, consent: Consent, goal: Goal, facts: ClusterFacts, found: tuple[SplitBrainAssessment, ...]) -> None:
-        """Write one report, and print where it is. `found`: the resources as they were before."""
-        before = next(one for one in found if one.resource == consent.resource)
-        place = before.agreed.saved if before.agreed is not None else ""
-        ended = FinishedRecovery(
-            consent,
-            before,
-            assess_split_brain(goal, facts, consent.resource),
-            records_since_consent(self.journal.path, consent),
-            place,
-        )
-        there = write_report(ended, self.folder)
-        self.journal.write(
-            {"kind": "reported", "resource": consent.resource, "token": consent.identifiers_token, "place": str(there)}
-        )
-        self.screen.show_message(f"{consent.resource}: a report of what was done, and why, is in {there}")
-
-
 def _selected_resources(config: Config, resource: str | None, every: bool, victim: str | None) -> tuple[str, ...]:
     if (resource is None) != every:
         raise ConfigError("name one resource, or give --all")
@@ -407,7 +331,7 @@ async def _list_differing_files(
     async with connect_to_nodes(config, compare=False) as remote:
         for one in found:
             victim, survivor = one.sides[1].node, one.sides[0].node
-            if why := _why_files_unreadable(goal, facts, one):
+            if why := why_files_unreadable(goal, facts, one):
                 reports[one.token] = FileReport(victim, survivor, unmapped=(why,))
                 continue
             compare = partial(approximate_file_report, remote, VictimAndSurvivor(one.resource, victim, survivor))
@@ -421,16 +345,6 @@ async def _list_differing_files(
                 unseen = f"no file could be read: {why}"
                 reports[one.token] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))
     return reports
-
-
-def _why_files_unreadable(goal: Goal, facts: ClusterFacts, found: SplitBrainAssessment) -> str:
-    """Why no file of this resource can be read by name now; "" if nothing is known to hang."""
-    hung = [
-        f"{plain_name(hangs[0])} hangs on {side.node}"
-        for side in found.sides
-        if (hangs := hung_layer_names(goal, facts.node(side.node)))
-    ]
-    return f"{' and '.join(hung)}. Which files differ can be seen after a power cycle" if hung else ""
 
 
 def _show_and_record_assessments(
@@ -503,68 +417,3 @@ def _print_rooms(rooms: list[ArchiveRoom], folder: Path) -> None:
         click.echo(f"  if {one.victim} is the victim: {one.describe()}")
     if any(one.needed_bytes > free for one in rooms):
         click.echo("  A recovery without enough room is refused. To name another folder: --archive FOLDER")
-
-
-# -- the run -----------------------------------------------------------------------------------------------------------
-
-
-def _write_consents_to_journal(
-    journal: Journal, found: tuple[SplitBrainAssessment, ...], consents: tuple[Consent, ...]
-) -> None:
-    """Write to disk who agreed to what, and on what evidence, before anything is done."""
-    for consent in consents:
-        seen = next(one for one in found if one.resource == consent.resource)
-        record: dict[str, Any] = {
-            "kind": "consent",
-            "resource": consent.resource,
-            "victim": consent.victim,
-            "by": consent.by,
-        }
-        journal.write({**record, "token": consent.identifiers_token, "seen": assessment_as_json(seen)})
-
-
-Outcome = tuple[GoalReached | OrchestrateError, ClusterFacts, int]
-"""What was reached or the error that ended the run, what was seen then, and the number of steps that were sent."""
-
-
-async def _run_recovery(
-    config: Config,
-    goal: Goal,
-    journal: Journal,
-    screen: ProgressScreen,
-    saves: Callable[[NodeScriptRunner], VictimSaver],
-) -> Outcome:
-    """Run the recovery once. An error is returned, not raised, because one resource may be repaired while another is
-    refused."""
-    name, run_id = new_holder_and_run_id()
-    with screen:
-        async with connect_to_nodes(config) as remote:
-            saving = saves(remote)
-
-            def make_engine() -> Engine:
-                return Engine(
-                    remote,
-                    journal,
-                    goal,
-                    name,
-                    run_id,
-                    screen,
-                    RunLedger(newest=last_known_identifiers(journal.past)),
-                    saver=saving,
-                )
-
-            run = make_engine()
-            try:
-                try:
-                    reached = await run.run()
-                except RefusedError:
-                    ill = recovery_with_hung_victim(goal, run.facts)
-                    if ill is None or not config.has_fence_agent(ill.victim):
-                        raise
-                    await VictimPowerCycler(remote, journal, goal, name, f"{run_id}p", screen).cycle_if_still_hung(ill)
-                    run_id = f"{run_id}r"  # operation ids of another run
-                    run = make_engine()
-                    reached = await run.run()
-            except OrchestrateError as error:
-                return error, run.facts, len(run.ledger.sent)
-            return reached, run.facts, len(run.ledger.sent)
