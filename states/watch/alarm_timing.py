@@ -8,7 +8,7 @@ from attrs import Factory, define, frozen
 
 from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
-from states.health.problem_kinds import FROZEN, NODE_SLOW, NOT_SERVED, SUSPECT, UNSEEN
+from states.health.problem_kinds import FROZEN, LAYER_DOWN, NODE_SLOW, NOT_SERVED, SUSPECT, UNSEEN
 from states.health.room import is_still_nearly_full
 from states.health.take_over_alarms import (
     soften_alarms_during_take_over,
@@ -18,10 +18,12 @@ from states.machines.resource import worst_pair
 from states.machines.resource_pair import current_uuids_differ
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
+from states.model.job import ROLLING_KINDS
 from states.model.problem import Problem
 from states.model.state_enums import Node, Role
 from states.planning.late_disk import may_disk_be_late
 from states.planning.running_fence import cluster_fences_by_itself
+from states.rules.jobs import seen_job
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.planned_reboot import (
     SETTLE_SECONDS,
@@ -145,6 +147,8 @@ class AlarmTimer:
         facts, age = moment.health.facts, moment.now - self._first_seen[alarm.code, alarm.about]
         if is_explained_by_reboot(facts, alarm) or (may_predate_hand_over(facts, alarm) and age < SETTLE_SECONDS):
             return False
+        if alarm.kind is LAYER_DOWN and _is_rolling(facts):
+            return False  # such as a new Samba, which waits for the other node's turn
         if alarm.is_outage:
             planned = moment.command or may_hand_over(facts, alarm.about)
             return age >= (TYPED_OUTAGE_SECONDS if planned else OUTAGE_SECONDS)
@@ -196,6 +200,12 @@ def soften_for_onlooker(
         for one in snapshot.moves
     )
     return soften_alarms_during_take_over(alarms, *nodes) if has_just_gone else alarms
+
+
+def _is_rolling(facts: ClusterFacts) -> bool:
+    """Whether a job stops and starts one node after the other. It holds no lease between its runs."""
+    seen = seen_job(facts, *ROLLING_KINDS)
+    return seen is not None and seen.has_holder
 
 
 def _is_about_late_disk(facts: ClusterFacts, alarm: Problem) -> bool:

@@ -3,12 +3,20 @@
 from __future__ import annotations
 
 import pytest
+from attrs import evolve
 
+from states.abilities.repair.limits import RepairHistory
+from states.abilities.repair.plan import RepairPolicies
+from states.health.assessment import Assessment
+from states.model.goal import RunLedger
+from states.model.job import Job, JobKind, JobRecord
 from states.model.state_enums import Direction, Layer
 from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.version_hand_over import hand_over_goals, without_conflicting_layers
 from states.rules.mixed_versions import refuse_unequal_installations
+from states.watch.alarm_timing import AlarmTimer, Moment
+from states.watch.supervisor_decision import decide_alarms_and_repair
 from tests.support.new_samba import with_samba, with_version
 from tests.support.stack_cluster import CTDB, ONE, OTHER, loaded
 
@@ -44,6 +52,18 @@ def test_smbd_is_not_started_beside_another_version(config, goal, own, others, a
     assert (steps(plan), plan.refused.rule) == ([], "same-version")
     assert advice in str(next_step(goal, facts))
     assert build_plan(without_conflicting_layers(goal, facts), facts).refused is None
+
+
+@pytest.mark.parametrize(("has_holder", "alarms"), [(True, set()), (False, {"layer-down"})], ids=["runs", "killed"])
+def test_a_new_samba_that_waits_for_the_rest_of_an_update_is_no_alarm(config, goal, has_holder, alarms):
+    facts = with_samba(config, (Layer.DOWN, NEW), (Layer.UP, OLD))
+    job = Job(JobKind.UPDATE, "desk:1:1", "owner@desk", 0, ONE, nodes=(ONE, OTHER))
+    facts = facts.with_node(evolve(facts.node(ONE), jobs=(JobRecord(job.record_name, 1, job, has_holder),)))
+    timer = AlarmTimer(RepairPolicies())
+    decision = decide_alarms_and_repair(timer.policies, goal, facts, RunLedger(), RepairHistory(), 0)
+    for now in (0, 3600):  # the first node's resync can last for hours
+        standing = timer.standing_alarms(Moment(Assessment(goal, facts), decision, now), {})
+        assert {one.code for one in standing.values()} == alarms
 
 
 def test_smbd_is_started_beside_its_own_version_although_the_peer_has_a_newer_one_installed(config, goal):
