@@ -38,8 +38,9 @@ MAX_ALARM_HOLD_SECONDS = 300.0
 OUTAGE_SECONDS, TYPED_OUTAGE_SECONDS = 10.0, 60.0
 """For which clients are not served before that is an alarm. The second one: while a command such as `move` is at
 work, or a node that reboots hands over."""
-SLOW_NODE_SECONDS = 60.0
-"""For which a node that runs does not answer before that is an alarm."""
+SLOW_NODE_SECONDS = 180.0
+"""For which a node that runs does not answer before that is an alarm. A backup can keep a small node silent for more
+than a minute, and all that a person could do then is wait."""
 GROWING_SECONDS = 20.0
 """For which marked blocks are taken for those of a `drbdadm resize`, whose resync is about to start."""
 TAKE_OVER_SECONDS = 60.0

@@ -25,7 +25,6 @@ from orchestrator.supervisor.lead import LATE_LEADER_SECONDS
 from states.health.assessment import Assessment
 from states.model.state_enums import Direction
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS
-from states.watch.alarm_timing import SLOW_NODE_SECONDS
 from states.watch.dns_node_choice import LoadLimits, PublishedNodesChoice, choose_nodes_to_publish
 from tests.sim import supervise_support
 from tests.sim.service_supervised_support import ONE, OTHER, supervised, until_answered
@@ -43,10 +42,10 @@ def saturate(machine):
     machine.load_average, machine.runnable = 8.0, 9
 
 
-def test_a_server_that_starves_is_a_warning_after_a_minute_and_no_outage(tmp_path):
+def test_a_server_that_starves_is_a_warning_after_three_minutes_and_no_outage(tmp_path):
     async def act(scene, watchman):
         scene.world.machines[0].starved = True
-        await sleep(SLOW_NODE_SECONDS)
+        await sleep(180)
         assert raised(watchman) == []
         assert f"{ONE} did not answer in time" in watchman.told.snapshots[-1].health.serving.summary
         await sleep(30)
