@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fixtures.lab import LabError, LabSpec
-from fixtures.lab.qemu import root_disk
+from fixtures.lab.qemu import machine, root_disk
 from fixtures.lab.seed import Entry
 from fixtures.lab.system import run
 from fixtures.lab.tree import put
@@ -32,6 +32,19 @@ def test_the_client_is_not_emulated():
     spec = LabSpec(qemu=True, flavour="office", client=True, pace=0.2)
     machines = [(spec.of(plan).interface("mgmt"), plan.pace) for plan in spec.kernels()]
     assert machines == [("ens3", 0.2), ("ens3", 0.2), ("vec0", 1)]
+
+
+@pytest.mark.parametrize(
+    ("has_device", "flag", "wanted"),
+    [(True, "vmx", "kvm"), (True, "svm", "kvm"), (True, "hypervisor", "tcg"), (False, "svm", "tcg")],
+)
+def test_kvm_is_used_only_with_the_help_of_the_processor(tmp_path, monkeypatch, has_device, flag, wanted):
+    monkeypatch.setattr(machine, "KVM_DEVICE", tmp_path / "kvm")
+    monkeypatch.setattr(machine, "CPU_INFO", tmp_path / "cpuinfo")
+    machine.CPU_INFO.write_text(f"processor\t: 0\nflags\t\t: fpu {flag} sse2\n")
+    if has_device:
+        machine.KVM_DEVICE.touch()
+    assert machine.accelerator() == wanted
 
 
 @pytest.fixture
