@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 
 import pytest
 
@@ -70,6 +71,7 @@ MAKING = (
 )
 THEIRS = f"sha256sum {' '.join(FILES)}"
 READS = "smbclient -N '//localhost/Office Files' -c 'get letter -'"
+HOLDS = "(echo open letter; sleep infinity) | smbclient -N '//localhost/Office Files'"
 
 
 def test_it_is_described_stopped_started_and_watched_with_its_own_files(tmp_path, monkeypatch):
@@ -97,6 +99,7 @@ def test_it_is_described_stopped_started_and_watched_with_its_own_files(tmp_path
         assert "".join(pair.both("grep gfs2 /proc/mounts; pidof corosync smbd").values()) == ""
         type_well(pair, up)
         assert "kept" in pair.sh(N1, READS)
+        ask_everyday_questions(pair)
         pair.sh(N1, "systemctl stop smbd")
         pair.at.write_text(pair.at.read_text() + '\n[supervise]\nlisten = ""\n')
         with pair.start("supervise") as supervisor:
@@ -106,6 +109,18 @@ def test_it_is_described_stopped_started_and_watched_with_its_own_files(tmp_path
                 supervisor.terminate()
         assert pair.both(THEIRS) == theirs
         hand_fencing_over(pair)
+
+
+def ask_everyday_questions(pair):
+    """Without versions and without a share in cluster.toml, only `clients` can answer."""
+    pair.lab.run(N1, f"systemd-run --collect sh -c {shlex.quote(HOLDS)}", check=True)
+    pair.until(lambda: "letter" in type_well(pair, "orchestrate clients").out, "the open file is listed", 60)
+    print(type_well(pair, "orchestrate clients /srv/office/docs/letter --free --yes").out)
+    assert "letter" not in type_well(pair, "orchestrate clients").out
+    for question in ("room", "audit letter", "ransomware"):
+        said = type_here(pair, f"orchestrate {question}")
+        print(said)
+        assert (said.code != 0, "versions" in said.err) == (True, True), said
 
 
 def hand_fencing_over(pair):
