@@ -22,6 +22,16 @@ for number in range({FILES}):
 """
 READ_FILES = "find /srv/share0 -type f -name '[0-9]*' -exec cat {} + | wc -c"
 FREEZE = f"mkdir -p /run/notes; notes=/run/notes\n{FREEZE_SCRIPT}\n"
+MOVE_IN = """
+import os
+for number in range(1500):
+    with open(path := f"/srv/share0/{number}", "w") as file:
+        file.write("x" * 5000)
+    os.setxattr(path, "user.stream", b"x")
+"""
+FILL = (
+    "dd if=/dev/zero of=/srv/share0/large bs=1M count=$(($(df -m --output=avail /srv/share0 | tail -1) * 8 / 10)) 2>&1"
+)
 NO_LIMIT = "cached_files = 0\n"
 
 
@@ -85,3 +95,14 @@ def test_the_limit_leaves_few_locks_to_recover(tmp_path):
         pair.until(lambda: forecast_seconds(pair) > usual + 20, "a long take-over is forecast")
         print(f"forecast: {forecast_seconds(pair)} s in place of {usual} s")
         assert locks_after_power_cut(pair) >= 2 * FILES
+
+
+def test_the_free_room_can_be_written_after_closed_files_got_attributes(tmp_path):
+    with booted(tmp_path / "lab", LabSpec(memory=400, disk=256, flavour="full")) as lab:
+        pair = Cluster(lab, tmp_path)
+        pair.up(timeout=900)
+        lab.run(N1, f"systemctl stop {UNIT}; python3", stdin=MOVE_IN, timeout=600, check=True)
+        assert "No space left" in pair.sh(N1, f"{FILL}; rm /srv/share0/large"), "this kernel reserves nothing"
+        lab.run(N1, f"systemctl start {UNIT}", check=True)
+        pair.until(lambda: "reserved" in pair.sh(N1, f"journalctl -q -u {UNIT}"), "the caches are emptied")
+        lab.run(N1, FILL, timeout=300, check=True)

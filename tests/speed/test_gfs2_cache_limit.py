@@ -16,6 +16,8 @@ write_slabs() {
     echo $((resources + 2 * shared)) >dlm_lkb/objects; echo $resources >dlm_rsb/objects
     echo $((files + versions)) >gfs2_inode/objects; echo $((files + versions + deleted)) >'gfs2_glock(aspace)/objects'
 }
+written_mib() { echo "0 0 0 0 0 0 $(($1 * 2048)) 0" >gfs2/one/device/stat; }
+stat() { echo $((free_mib * 256)) 4096; }
 drop_caches() { echo own >>done; : >dropped; }
 pause() {
     if rm top/${REQUEST}a 2>/dev/null; then echo other >>done; shared=0 only_theirs=0; fi
@@ -27,7 +29,7 @@ pause() {
 
 def drops(folder, situation):
     """Whose caches are emptied in three turns."""
-    turns = "write_slabs; : >done; for turn in 1 2 3; do rests_until=0; measure; keep_limit; done"
+    turns = "write_slabs; : >done; for turn in 1 2 3; do rests_until=0 room_due=0; measure; keep_limit; free_reservations; done"
     script = "\n".join((read_scripts("abilities/gfs2_cache/on_node.sh"), STAND_INS, situation, turns))
     assert not subprocess.run(["bash", "-c", script], cwd=folder, capture_output=True, timeout=100).stderr
     return (folder / "done").read_text().split()
@@ -52,6 +54,22 @@ def drops(folder, situation):
 def test_only_what_slows_a_take_over_is_dropped(tmp_path, situation, wanted):
     assert drops(tmp_path, situation) == wanted
     assert not list((tmp_path / "top").iterdir())
+
+
+@pytest.mark.parametrize(
+    ("situation", "wanted"),
+    [
+        ("files=2000 free_mib=300; written_mib 40", ["own"]),
+        ("files=200000 free_mib=50000; written_mib 90000", ["own"]),
+        ("files=200000 free_mib=500000; written_mib 90000", []),
+        ("files=200000 free_mib=5000; written_mib 2", []),
+        ("files=100 free_mib=1; written_mib 700", []),
+        ("files=2000 free_mib=300 written_at_look=99999 written_at_drop=99999; written_mib 40", ["own"]),
+        ("files=2000 free_mib=300; written_mib 40; exec 5<top; flock 5", []),
+    ],
+)
+def test_files_are_dropped_if_their_reservations_could_take_half_of_the_free_room(tmp_path, situation, wanted):
+    assert drops(tmp_path, situation) == wanted
 
 
 @pytest.mark.parametrize("freeze", ["exec 5<top; flock 5", "exec 5>freeze.lock; flock 5", "echo 1 >gfs2/one/freeze"])

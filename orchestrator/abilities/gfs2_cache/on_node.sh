@@ -10,6 +10,8 @@ STEPS_PER_SECOND=20000000 # of that search
 LEAST_FOREIGN=100         # the locks of the file system itself
 REQUEST=.orchestrate-drop-cache-for-
 permanent=0 forecast='' rest_seconds=$POLL_SECONDS rests_until=0
+RESERVED_KIB=256 ROOM_SECONDS=15 ROOM_BLOCKS=256 # the room is looked at after so long and so many written blocks
+room_due=0 written_at_look=0 written_at_drop=0
 
 pause() { read -r -t "$1" -u 9; } # SECONDS
 
@@ -131,11 +133,46 @@ keep_limit() { # after a failure it rests: into $rest_seconds and $rests_until
 	echo "$other_node still has about $foreign locks here. The next try is in $rest_seconds s"
 }
 
+count_written_blocks() { # into $written
+	local file sectors
+	written=0
+	for file in "$GFS2"/*/device/stat; do
+		[ -r "$file" ] && read -r _ _ _ _ _ _ sectors _ <"$file" && written=$((written + sectors / 8))
+	done
+}
+
+lacks_room_for() { # KIB: whether a mounted file system has less
+	local mount blocks size
+	for mount in $mounted; do
+		read -r blocks size < <(stat -f -c '%a %S' "$mount") && [ $((blocks * (size / 1024))) -lt "$1" ] && return
+	done
+}
+
+# If a closed file gets its first attribute, as with rsync -A or setfacl -R, GFS2 reserves room for it until it leaves the cache
+# (rg_mblk_search in fs/gfs2/rgrp.c). Clients then get ENOSPC although room is free. Only debugfs could tell which files have
+# a reservation, but each of them is cached, and has had a block written.
+free_reservations() {
+	local written files
+	[ $SECONDS -ge "$room_due" ] || return 0
+	count_written_blocks
+	[ "$written" -ge "$written_at_look" ] || written_at_look=0 written_at_drop=0 # it was unmounted
+	[ "$written" -ge $((written_at_look + ROOM_BLOCKS)) ] || return 0
+	room_due=$((SECONDS + ROOM_SECONDS))
+	files=$((own / 2 < written - written_at_drop ? own / 2 : written - written_at_drop))
+	if [ $files -ge $ROOM_BLOCKS ] && unless_frozen lacks_room_for $((2 * files * RESERVED_KIB)); then
+		sync
+		unless_frozen drop_caches 3 || return
+		written_at_drop=$written
+		echo 'emptied the caches, to free the room that GFS2 may have reserved for their files'
+	fi
+	written_at_look=$written
+}
+
 watch_locks() {
 	mkfifo -m 600 "$RUNTIME_DIRECTORY/silent" && exec 9<>"$RUNTIME_DIRECTORY/silent" || exit
 	while :; do
 		measure
-		[ "$most_files" = 0 ] || keep_limit
+		[ "$most_files" = 0 ] || { keep_limit; free_reservations; }
 		pause $POLL_SECONDS
 	done
 }
