@@ -421,6 +421,8 @@ def resume(obj: dict[str, Path | None], yes: bool, as_json: bool) -> int:
     has_room = len(pools) == len(pair.reachable) and all(one.room() is Room.ENOUGH for one in pools)
     if not yes and not has_room:
         confirm_or_abort("The oldest versions are deleted until the pools have room. That can be all of them. Go on?")
+    elif not yes and pair.kept:  # a pool that fills fast stops the clients while it still has room
+        confirm_or_abort("The ransomware goes on if its machine is still connected. Let clients write?")
     deleted = carry_out_job(obj, config, partial(resume_writes, makes_room=not has_room), notice="making room")
     _print_deleted(config, deleted, as_json=as_json)
     if not as_json:

@@ -71,7 +71,7 @@ def test_all_clients_are_stopped_before_the_last_good_version_would_go(pair):
     pair.both("exportfs -r")  # as when the NFS server starts after a take-over
     until(lambda: "(rw," not in "".join(pair.both("cat /var/lib/nfs/etab").values()), "it is closed again", 1)
     assert "Read-only" in pair.sh(CLIENT, WRITE)
-    assert pair.run("versions", "resume", "--yes").code == 3
+    assert "--yes" in pair.run("versions", "resume").err, "it asks first, whether or not the pool has room"
     pair.sh(CLIENT, "umount -l /mnt")
     until(lambda: pair.run("ransomware", "restore", "--yes", timeout=900).code == 0, "no file is open any more")
     assert documents(pair, f"{TOP}/scans") == wanted
