@@ -5,12 +5,13 @@ from __future__ import annotations
 import os
 
 import pytest
+from attrs import evolve
 from hypothesis import given
 from hypothesis import strategies as st
 
 from orchestrator.abilities.audit import log
 from orchestrator.abilities.audit.events import Action, FileEvent, format_log_line, parse_log_line, parse_samba_line
-from orchestrator.abilities.audit.log import AuditLog, Search, log_parts
+from orchestrator.abilities.audit.log import BLOCK_BYTES, AuditLog, Search, log_parts
 from orchestrator.abilities.audit.owners_samba import OwnersSamba
 from orchestrator.abilities.audit.spool import Spool
 from states.abilities.ransomware.incident import Client
@@ -100,3 +101,15 @@ def test_the_owners_log_level_stays(tmp_path):
     (tmp_path / "smb.conf").write_text(f"[global]\n;log level = 9\nlogging = systemd\ninclude = {tmp_path}/more.conf\n")
     first, second = OwnersSamba.read(tmp_path / "smb.conf").lines_for_audit.splitlines()
     assert (first.split()[3:5], second) == (["1", "auth:3"], "logging = systemd file@1")
+
+
+@pytest.mark.parametrize(("text", "found"), [("ali", 2), ("ALİ", 1), ("müller", 2), ("Mu\u0308ller", 2), ("отчёт", 2)])
+def test_a_search_finds_each_spelling_in_each_block_of_a_large_part(tmp_path, text, found):
+    """Windows tells İ from i."""
+    names = ["ALİ MÜLLER ОТЧЁТ", "Ali Mu\u0308ller Отче\u0308т", *(f"other {number}" for number in range(997))]
+    events = [evolve(EVENTS[0], at=at, path=f"files/{at} {names[at % len(names)]}") for at in range(5000)]
+    AuditLog(tmp_path, 90).append(events)
+    assert log_parts(tmp_path)[0].stat().st_size > 3 * BLOCK_BYTES
+    assert [one.at for one in Search(text=text).events_in(tmp_path)] == [
+        at for at in range(4999, -1, -1) if at % 999 < found
+    ]

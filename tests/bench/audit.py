@@ -23,7 +23,7 @@ from tests.bench.working_day import LOADS, SPEC, Desk
 from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, Cluster, booted
 
-UNWATCHED = '\n[share.unwatched]\nwrite = ["*"]\noptions = {"full_audit:syslog" = "no"}\n'
+UNWATCHED = '\n[share.unwatched]\npath = "unwatched"\nwrite = ["*"]\noptions = {"full_audit:syslog" = "no"}\n'
 SET_UP_SECONDS, ROUND_SECONDS = 240, 200
 MAKE_LOG = f"""
 import os, time

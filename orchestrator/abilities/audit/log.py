@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import unicodedata
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -14,6 +15,8 @@ from states.abilities.versions.room import DAY_SECONDS, MIB
 
 PART_BYTES, MOST_BYTES = 8 * MIB, 512 * MIB
 MOST_OF_FREE_ROOM = 0.25
+BLOCK_BYTES = 64 << 10
+"""A search reads so much at a time. Large buffers cost more in page faults than in comparing."""
 REPEAT_SECONDS = 60
 """A program opens a file several times for one save. That is one line."""
 
@@ -98,16 +101,16 @@ class Search:
             [escape(fold(self.who))],
             [f"\t{one}\t" for one in self.actions] or [""],
         )
+        pieces = [[re.split(rb"[\x80-\xff]+", os.fsencode(one)) for one in choices] for choices in wanted]
         for part in reversed(log_parts(folder)):
             try:
                 if int(part.stem) > self.until or part.stat().st_mtime < self.since:
                     continue
-                text = os.fsdecode(part.read_bytes())
+                blocks = [one for one in _blocks_of_lines(part) if _may_match(one, pieces)]
             except FileNotFoundError:  # the guard has just deleted it
                 continue
-            folded = fold(text)
-            if all(any(one in folded for one in choices) for choices in wanted):
-                yield from self._events_among(text.split("\n"), folded.split("\n"), wanted)
+            for text in map(os.fsdecode, reversed(blocks)):
+                yield from self._events_among(text.split("\n"), fold(text).split("\n"), wanted)
 
     def _events_among(self, lines: list[str], folded: list[str], wanted: Iterable[list[str]]) -> Iterator[FileEvent]:
         numbers: Iterable[int] = range(len(lines) - 1, -1, -1)
@@ -131,6 +134,18 @@ class Search:
             and (not self.actions or event.action.value in self.actions)
             and any(fold(self.text) in one.partition("/")[2] for one in paths)
         )
+
+
+def _blocks_of_lines(part: Path) -> Iterator[bytes]:
+    with part.open("rb") as file:
+        while block := file.read(BLOCK_BYTES) + file.readline():
+            yield block
+
+
+def _may_match(block: bytes, wanted: Iterable[list[list[bytes]]]) -> bool:
+    """Compare only the pieces in ASCII of each wanted text, because `fold` is ten times slower on other letters."""
+    lower = block.lower().replace("İ".encode(), b"i")  # its lower case begins with a letter of ASCII
+    return all(any(all(piece in lower for piece in pieces) for pieces in choices) for choices in wanted)
 
 
 def _lines_with(lines: list[str], numbers: Iterable[int], text: str) -> list[int]:
