@@ -16,6 +16,7 @@ from states.model.goal import (
     RefusalKind,
     Refused,
     RunState,
+    Step,
     Waiting,
 )
 from states.model.step_kinds import Action
@@ -68,7 +69,7 @@ def _merge_answers(run: RunState, answers: list[Decision]) -> Decision:
         answers = [*answers, above]
     steps = ready_steps_of(answers)
     if steps:
-        allowed = limit_destructive_steps_per_node(steps, facts, ledger)
+        allowed = limit_destructive_steps_per_node(_without_early_cluster_files(run, steps), facts, ledger)
         return allowed if allowed.steps else wait_for_running_steps(steps, facts, ledger)
     stops = [answer for answer in answers if isinstance(answer, Waiting) and answer.event == "stack_stops"]
     noes = sorted(
@@ -89,6 +90,16 @@ def _merge_answers(run: RunState, answers: list[Decision]) -> Decision:
         return noes[0]
     warnings = tuple(text for answer in answers if isinstance(answer, GoalReached) for text in answer.warnings)
     return GoalReached(warnings)
+
+
+def _without_early_cluster_files(run: RunState, steps: tuple[Step, ...]) -> tuple[Step, ...]:
+    """A node gets corosync's files only when its units are out of the boot. Otherwise a reboot in between would wait
+    for ever for a quorum, in lvmlocks.service."""
+    if run.goal.stack is None or run.goal.stack.profile.fails_over:
+        return steps
+    pending = (*run.ledger.in_flight, *(step.key for step in steps))
+    booting = {key.node for key in pending if key.layer == "boot"}
+    return tuple(step for step in steps if not (step.layer == "files" and step.node in booting))
 
 
 def _decide_stack_or_stop_victims(run: RunState) -> Decision:

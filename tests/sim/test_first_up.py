@@ -84,6 +84,30 @@ def reboot_with_settings_and_enabled_units():
     play(1, act, CONFIG)
 
 
+def test_a_node_gets_the_clusters_files_only_when_its_units_are_out_of_the_boot():
+    async def watch(machine):
+        systemctl = machine.tools["systemctl"]
+
+        async def slow_to_disable(call):
+            if "disable" in call.argv:
+                await sleep(3)
+            return await systemctl(call)
+
+        machine.tools["systemctl"] = slow_to_disable
+        while not machine.files.exists(ctdb_files.CTDB_CONF):
+            await sleep(0.001)
+        assert not machine.files.exists("/etc/systemd/system/multi-user.target.wants/corosync.service")
+
+    async def act(scene):
+        with_debian_units(scene)
+        async with anyio.create_task_group() as group:
+            for machine in scene.world.machines:
+                group.start_soon(watch, machine)
+            assert (await scene.up()).code == 0
+
+    play(1, act, CONFIG)
+
+
 def test_ctdb_does_not_start_at_a_boot_although_it_has_its_settings():
     reboot_with_settings_and_enabled_units()
 
