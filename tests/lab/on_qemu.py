@@ -127,7 +127,7 @@ def check_files_pools_and_copies(pair, _page):
         Writer(pair, f"/{name}").assert_nothing_is_lost(serving(pair))
     for node in (N1, N2):
         pair.lab.run(node, "sh", stdin=CHECK_POOL, check=True)
-    print(run_well(pair, "verify"))
+    print(run_well(pair, "verify", "r0"))
 
 
 STAGES = (

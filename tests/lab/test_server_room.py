@@ -105,7 +105,7 @@ def test_a_flap_fences_no_node(pair, writer, flap, seconds, times):
 
 
 def test_the_copies_are_equal_after_the_flaps(pair):
-    run_well(pair, "verify")
+    run_well(pair, "verify", "r0")
 
 
 def daemons(pair):
