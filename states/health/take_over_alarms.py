@@ -13,7 +13,7 @@ from states.model.goal import Goal
 from states.model.problem import Problem, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import DiskState
-from states.planning.running_fence import cluster_fences_by_itself
+from states.planning.running_fence import cluster_fences_by_itself, may_fence_back
 from states.rules.node_reachability import evidence_node_is_running
 
 
@@ -40,8 +40,9 @@ def lost_node_and_successor(goal: Goal, facts: ClusterFacts) -> tuple[str, str] 
 
 
 def take_over_to_promise(goal: Goal, facts: ClusterFacts) -> tuple[str, str] | None:
-    """As `lost_node_and_successor`, but None unless each disk of the successor was seen to have good data."""
-    if (nodes := lost_node_and_successor(goal, facts)) is None:
+    """As `lost_node_and_successor`, but None unless each disk of the successor was seen to have good data, and the lost
+    node cannot win instead."""
+    if (nodes := lost_node_and_successor(goal, facts)) is None or may_fence_back(facts.node(nodes[0])):
         return None
     sides = (facts.node(nodes[1]).side(one.name) for one in goal.resources if nodes[1] in one.nodes)
     good = (DiskState.UP_TO_DATE, DiskState.CONSISTENT)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from states.model.facts import ClusterFacts
+from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind
 
@@ -16,6 +16,11 @@ def cluster_fences_by_itself(goal: Goal) -> bool:
     return goal.stack is not None and not goal.stack.profile.fails_over and goal.arbiter.is_automatic
 
 
+def may_fence_back(victim: NodeFacts) -> bool:
+    """Whether the victim of a fence has lost its peer, too. It still runs then, and either node may win."""
+    return victim.reachable and any(side.suspended for _, side in victim.sides)
+
+
 def advice_while_fence_runs(goal: Goal, facts: ClusterFacts) -> Advice | None:
     """Return the advice to wait if a node is switching another one off, and its agent has not failed; else None."""
     running = {
@@ -26,9 +31,9 @@ def advice_while_fence_runs(goal: Goal, facts: ClusterFacts) -> Advice | None:
     }
     if not running or not cluster_fences_by_itself(goal):
         return None
-    if len(running) == 1:
-        ((by, victim),) = running.items()
-        what = f"{by} has lost {victim}, and is switching it off"
+    (by, victim), *further = running.items()
+    if further or may_fence_back(facts.node(victim)):
+        what = f"{' and '.join(sorted((by, victim)))} have lost each other, and one is switching the other off"
     else:
-        what = f"{' and '.join(running)} have lost each other, and one is switching the other off"
+        what = f"{by} has lost {victim}, and is switching it off"
     return Advice(command=STATUS, first=ManualTask(ManualTaskKind.WAIT, f"wait: {what}. Leave the power of both alone"))

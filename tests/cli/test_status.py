@@ -12,8 +12,9 @@ from attrs import evolve
 from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config
 from orchestrator.render import print_status_and_next_step
+from states.health.take_over_alarms import take_over_to_promise
 from states.model.facts import ClusterFacts, LayerFact, PendingFenceFact
-from states.model.state_enums import ConnectionState, Layer
+from states.model.state_enums import ConnectionState, Direction, Layer
 from tests.support.stack_cluster import ONE, OTHER, away, facts_of, loaded, with_layer
 
 
@@ -42,6 +43,16 @@ def test_what_hangs_and_who_waits_for_whom_is_said_with_the_time(tmp_path: Path)
         text,
     )
     assert f"orchestrate fence-ack {OTHER}" in text
+
+
+def test_no_winner_is_promised_while_both_nodes_run_and_have_lost_each_other(tmp_path: Path) -> None:
+    config = loaded(tmp_path)
+    goal, lost = config.build_goal(Direction.UP), frozen(config)
+    assert take_over_to_promise(goal, lost) == (OTHER, ONE)
+    other = facts_of(config).node(OTHER)
+    cut = lost.with_node(other.with_side("r0", other.side("r0").changed(suspended=True)))
+    assert take_over_to_promise(goal, cut) is None
+    assert f"{ONE} and {OTHER} have lost each other" in " ".join(drawn(config, cut).split())
 
 
 def test_where_no_agent_failed_the_human_is_asked_once_the_fence_is_overdue(tmp_path: Path) -> None:
