@@ -41,8 +41,8 @@ def until(seen: Callable[[], bool], what: str, pause_seconds: float = 5) -> None
 
 
 def alerts(pair):
-    """All that was sent, as text."""
-    return "".join(pair.both("cat /root/alerts 2>/dev/null").values())
+    """All that the nodes with power have sent, as text."""
+    return "".join(pair.sh(node, "cat /root/alerts 2>/dev/null") for node in (N1, N2) if pair.lab.is_on(node))
 
 
 def raised_alerts(pair):
