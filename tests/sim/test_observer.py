@@ -13,7 +13,9 @@ from attrs import evolve
 from fixtures.sim.layers.stage import QUICK, Scene, play
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import Fault
+from orchestrator.config import replication_address
 from orchestrator.errors import LeaseHeldError
+from orchestrator.node.follow.follower_messages import parse_follower_line
 from orchestrator.node.follow.node_follower import NO_HOLDER
 from states.model.per_volume_facts import map_volumes
 from states.model.state_enums import Layer, Node, Resource
@@ -32,6 +34,17 @@ def test_at_rest_nothing_moves_and_nobody_is_asked() -> None:
         assert watched.observer.counts["looks"] == looks
         assert not watched.moves
         assert watched.snapshots[-1].followed == frozenset(NAMES)
+
+    watching(act)
+
+
+def test_a_node_is_asked_again_when_its_address_for_replication_is_back() -> None:
+    async def act(scene: Scene, watched: Watched) -> None:
+        looks = watched.observer.counts["looks"]
+        for address, more in (("192.0.2.99", 0), (replication_address(scene.world.config, ONE), 1)):
+            watched.observer._handle_message(parse_follower_line(ONE, f"3: eth1    inet {address}/24 scope global"))
+            await anyio.sleep(10)
+            assert watched.observer.counts["looks"] == looks + more
 
     watching(act)
 

@@ -18,6 +18,7 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import define, field
 
+from orchestrator.config import replication_address
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import LeaseHeldError
 from orchestrator.node.follow.classify_log_lines import LogEventKind
@@ -541,6 +542,9 @@ class Observer:
         if isinstance(message, KernelTroubleLogged) or message.what == UNREADABLE:
             # it may say the same again and again
             self._looks.request_look(message.node, EVENT_LOOK_DELAY_SECONDS, LOG_LOOK_SPACING_SECONDS)
+        elif message.what == ADDRESS_ADDED and message.text == replication_address(self.remote.config, message.node):
+            # drbdadm fails while the address is away, so a look during a flap has raised an alarm
+            self._looks.request_look(message.node, CHANGE_LOOK_DELAY_SECONDS)
         elif message.what not in (ADDRESS_DELETED, ADDRESS_ADDED) or message.text in self._client_addresses():
             probes = {one.name: one.every for one in self._followers[message.node].wish.probes}
             self._unseen.add(message, probes, at=self.clock(), steady=anyio.current_time())
