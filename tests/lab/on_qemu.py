@@ -41,7 +41,7 @@ pool=$(dmsetup ls --target thin-pool | cut -f 1)
 dmsetup message $pool 0 reserve_metadata_snap
 trap 'dmsetup message $pool 0 release_metadata_snap' EXIT
 thin_check --metadata-snap /dev/mapper/${pool%-tpool}_tmeta
-! journalctl -q -g 'Check of pool .* failed'
+! journalctl -q -t lvm -g 'Check of pool .* failed'
 """
 
 
