@@ -95,7 +95,7 @@ def _merge_answers(run: RunState, answers: list[Decision]) -> Decision:
 def _without_early_cluster_files(run: RunState, steps: tuple[Step, ...]) -> tuple[Step, ...]:
     """A node gets corosync's files only when its units are out of the boot. Otherwise a reboot in between would wait
     for ever for a quorum, in lvmlocks.service."""
-    if run.goal.stack is None or run.goal.stack.profile.fails_over:
+    if run.goal.stack is None or run.goal.stack.profile.membership != "corosync":
         return steps
     pending = (*run.ledger.in_flight, *(step.key for step in steps))
     booting = {key.node for key in pending if key.layer == "boot"}
