@@ -142,9 +142,9 @@ count_written_blocks() { # into $written
 }
 
 lacks_room_for() { # KIB: whether a mounted file system has less
-	local mount blocks size
+	local mount free
 	for mount in $mounted; do
-		read -r blocks size < <(stat -f -c '%a %S' "$mount") && [ $((blocks * (size / 1024))) -lt "$1" ] && return
+		free=$(stat -f -c '%a %S' "$mount") && [ $((${free% *} * (${free#* } / 1024))) -lt "$1" ] && return
 	done
 }
 
