@@ -151,7 +151,7 @@ lacks_room_for() { # KIB: whether a mounted file system has less
 # If a closed file gets its first attribute, as with rsync -A or setfacl -R, GFS2 reserves room for it until it leaves the cache
 # (rg_mblk_search in fs/gfs2/rgrp.c). Clients then get ENOSPC although room is free. Only debugfs could tell which files have
 # a reservation, but each of them is cached, and has had a block written.
-free_reservations() {
+free_reservations() { # sets $room_due, $written_at_look and $written_at_drop
 	local written files
 	[ $SECONDS -ge "$room_due" ] || return 0
 	count_written_blocks
