@@ -91,6 +91,8 @@ THREE_COPY_ALARM_TEXTS = {
     S.DEGRADED: "is served, and one of its nodes is not connected",
 }
 """The same states of a resource with three copies."""
+ADDRESS_LOST = evolve(LAYER_FAILED, must_last_seconds=20.0)
+"""It waits for as long as DRBD's handler does, so that a flap of the interface raises no alarm."""
 ALARM_BY_LAYER_STATE = {
     L.DOWN: LAYER_DOWN,
     L.STARTING: LAYER_STARTING,
@@ -374,8 +376,16 @@ def _drbd_prerequisite_alarms(
         for fact in (
             node.layer(name) for name in wanted.layers if node.reachable and not layer_spec_by_name(name).holds_role
         ):
-            if fact.state is L.FAILED or (there and fact.state is L.DOWN):
+            if fact.state is L.FAILED and fact.name == "config" and _lacks_replication_address(goal, node):
+                what = f"{node.name} has lost its address for replication"
+                yield Problem(ADDRESS_LOST, LayerOnNode(fact.name, node.name), what, fact.detail, STATUS_ADVICE)
+            elif fact.state is L.FAILED or (there and fact.state is L.DOWN):
                 yield _alarm_of_layer(fact, node.name)
+
+
+def _lacks_replication_address(goal: Goal, node: NodeFacts) -> bool:
+    definitions = (node.side(one.name).defined for one in goal.resources if node.name in one.nodes)
+    return any(one is not None and one.lacks_address for one in definitions)
 
 
 # -- layers ------------------------------------------------------------------------------------------------------------

@@ -61,6 +61,7 @@ class DefinitionFact:
     new: str = field(default="", repr=False)
     follows_config: bool = False
     written_for_84: bool = False  # `orchestrate` wrote the file, for DRBD 8.4
+    lacks_address: bool = False  # the file may be right, but no interface of the node has the address that it names
 
 
 @frozen

@@ -7,6 +7,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import HERE, ONE, OTHER, load, situations
+from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from states.abilities.history.recorded_step import read_step_key
 from states.abilities.repair.plan import RepairPolicies, SupervisorDecision
 from states.arbiters.witness.arbiter import WITNESS
@@ -21,12 +22,15 @@ from states.health.problem_kinds import (
     alarm_from_record,
     alarm_to_record,
 )
+from states.model.facts import LayerFact
 from states.model.goal import ReadySteps
 from states.model.problem import ClientsOf, LayerOnNode, Problem
 from states.model.state_enums import Direction
 from states.planning.decide import decide
 from states.watch.alarm_timing import OUTAGE_SECONDS, AlarmTimer, Moment
 from states.watch.planned_reboot import SETTLE_SECONDS
+
+RESOURCE_FILE = "resource r0 { }"
 
 
 def test_no_two_kinds_have_one_code():
@@ -68,6 +72,24 @@ def seconds_until_raised(alarm, *, leaving=False):
 )
 def test_an_outage_is_not_known_by_its_words(subject, what, seconds):
     assert seconds_until_raised(Problem(NOT_SERVED, subject, what)) == seconds
+
+
+@pytest.mark.parametrize(
+    ("said", "what", "seconds"),
+    [
+        ("IP 10.0.0.1 not found on this host.", f"{ONE} has lost its address for replication", 20),
+        ("Parse error", f"DRBD's resource file on {ONE} has a fault", 0),
+    ],
+)
+def test_a_lost_address_is_not_blamed_on_the_resource_file_and_may_be_a_flap(said, what, seconds):
+    case = load(HERE / "service-serves")
+    node, texts = case.facts.node(ONE), DefinitionTexts("", said, RESOURCE_FILE, {})
+    defined = compare_definition(ONE, "r0", texts, RESOURCE_FILE, frozenset()).defined
+    layers = node.layers.with_item(LayerFact("config", defined.state, defined.detail))
+    node = node.with_side("r0", node.side("r0").changed(defined=defined), layers=layers)
+    problems = Assessment(case.goal, case.facts.with_node(node)).problems
+    (alarm,) = (one for one in problems if one.about == f"config on {ONE}")
+    assert (alarm.code, alarm.what, seconds_until_raised(alarm)) == ("layer-failed", what, seconds)
 
 
 @pytest.mark.parametrize(

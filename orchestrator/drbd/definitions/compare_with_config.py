@@ -297,7 +297,16 @@ def _volume_numbers_text(defined: DefinedResource) -> str:
 
 
 def _definition_with_obstacle(state: Layer, definition: DefinitionFact, why: DefinitionObstacle) -> DefinitionFact:
-    return DefinitionFact(state, why.seen, definition.place, why.rule, why.seen, why.remedy, definition.old)
+    return DefinitionFact(
+        state,
+        why.seen,
+        definition.place,
+        why.rule,
+        why.seen,
+        why.remedy,
+        definition.old,
+        lacks_address=why.lacks_address,
+    )
 
 
 def _option_changes(

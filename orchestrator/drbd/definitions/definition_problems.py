@@ -20,6 +20,7 @@ class DefinitionObstacle:
     rule: str
     seen: str
     remedy: str
+    lacks_address: bool = False
 
 
 def resource_file_path(name: str) -> str:
@@ -36,6 +37,7 @@ def unreadable_config_obstacle(node: str, words: str) -> DefinitionObstacle:
             "keep-definition",
             f"{node} lacks an address that DRBD's configuration gives it: {said}",
             f"on {node}, bring up the network interface that has this address",
+            lacks_address=True,
         )
     moved = ". DRBD 9 has `fencing` in the section `net`, and 8.4 in `disk`" if "'fencing'" in said else ""
     return DefinitionObstacle(
