@@ -18,6 +18,15 @@ from tests.lab.versions_support import alarms, listed, run_well, serving, take
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 ALLOW_ALL_ORIGINS = """echo 'Unattended-Upgrade::Origins-Pattern { "origin=*"; };' >/etc/apt/apt.conf.d/60lab"""
+MOVE_ADDRESS_TO_BRIDGE = """
+address=$(ip -o -4 address show dev vec1 | awk '{print $4}')
+ip link add br1 address "$(cat /sys/class/net/vec1/address)" up type bridge forward_delay 0
+printf '%s\\n' "address add $address dev br1" 'link set vec1 master br1' "address del $address dev vec1" | ip -batch -
+"""
+REMOVE_BRIDGE = """
+address=$(ip -o -4 address show dev br1 | awk '{print $4}')
+printf '%s\\n' "address add $address dev vec1" 'link del br1' | ip -batch -
+"""
 
 
 def interrupt_up_and_reboot(pair, condition):
@@ -88,10 +97,28 @@ def flap_interface(pair, node, seconds):
     pair.sh(node, f"ifdown vec1; sleep {seconds}; ifup vec1")
 
 
+def flap_carrier(pair, node, seconds):
+    """A bridge loses its carrier with its only port."""
+    said = pair.sh(node, f"ip link set vec1 nomaster; sleep {seconds}; ip link show br1; ip link set vec1 master br1")
+    assert "NO-CARRIER" in said
+
+
+@pytest.fixture
+def bridged(pair):
+    """The lab's cards always have a carrier, so each node has its replication address on a bridge."""
+    for node in (N1, N2):
+        pair.lab.run(node, "sh -e", stdin=MOVE_ADDRESS_TO_BRIDGE, check=True)
+    yield
+    for node in (N1, N2):
+        pair.lab.run(node, "sh -e", stdin=REMOVE_BRIDGE, check=True)
+
+
 @pytest.mark.parametrize(("seconds", "times"), [(1, 10), (4, 4)])
-@pytest.mark.parametrize("flap", [flap_cable, flap_interface])
-def test_a_flap_fences_no_node(pair, writer, flap, seconds, times):
+@pytest.mark.parametrize("flap", [flap_cable, flap_interface, flap_carrier])
+def test_a_flap_fences_no_node(request, pair, writer, flap, seconds, times):
     """DRBD's connection does not outlast the longer flaps."""
+    if flap is flap_carrier:
+        request.getfixturevalue("bridged")
     boots = [pair.lab.boots(node) for node in (N1, N2)]
     pair.both("dmesg -C")
     for number in range(times):
