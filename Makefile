@@ -98,7 +98,7 @@ test-all: $(TOOLS) ## all other tests, and sim (hours); goes on where it was sto
 		$(if $(SHOW),--show) -- $(PYTEST_ARGS)
 
 release-check: $(TOOLS) ## what a release needs beside `make test` (hours); goes on where it was stopped on the same commit; SHOW=1
-	exec $(PY) -m tests.tiers release-check $(if $(STATE),--state '$(STATE)') $(if $(SHOW),--show)
+	exec $(PY) -m tests.tiers release-check $(if $(LABS),--labs $(LABS)) $(if $(STATE),--state '$(STATE)') $(if $(SHOW),--show)
 
 qemu: $(TOOLS) ## set-up, power cuts and reboots on Debian's own kernel (hours without KVM); resumable; LAYOUT=both-serve; PROCESSORS=1
 	@eval "$$SHELL_HELPERS"

@@ -106,23 +106,25 @@ def long_tier(only: str, at_once: int, labs: int, state: Path, show: bool, argum
 
 
 @main.command("release-check")
+@click.option("--labs", "at_once", type=click.IntRange(1), default=2, help="Labs or searches side by side.")
 @click.option("--state", type=click.Path(path_type=Path), default=RUNS / "release.jsonl", help="Keeps the results.")
 @click.option("--show", is_flag=True, help="Run nothing, and say what has failed and what is left.")
-def release_check(state: Path, show: bool) -> None:
+def release_check(at_once: int, state: Path, show: bool) -> None:
     """What a release needs beside `make test`. It goes on where the last run on the same commit has ended."""
     commit = source_commit()
     if not commit or commit.endswith("-dirty"):
         raise click.ClickException("the release check judges one commit. Commit your changes first")
     state.parent.mkdir(parents=True, exist_ok=True)
     record, jobs = Record(state, commit), release_jobs()
-    runner = _stoppable(Runner(RUNS / "release", record, record.results()))
+    began, runner = time.monotonic(), _stoppable(Runner(RUNS / "release", record, record.results()))
     if not show:
         os.environ["CI"] = "true"  # a lab that cannot start then fails its job, instead of skipping it
         click.echo(f"{sum(not runner.has_passed(job) for job in jobs)} of {len(jobs)} jobs will run.")
         _choose_kernel()
-        runner.run_all(jobs, 1)
-    code, minutes = report(runner, jobs), sum(one.seconds for one in runner.results.values()) / 60
-    click.echo("To go on: make release-check" if code else f"{commit} has passed, in {minutes:.0f} min.")
+        runner.run_all(jobs, at_once)
+        click.echo(f"\nThis run took {(time.monotonic() - began) / 60:.0f} min.")
+    code = report(runner, jobs)
+    click.echo("To go on: make release-check" if code else f"{commit} has passed.")
     sys.exit(code)
 
 

@@ -82,7 +82,7 @@ def release_jobs() -> list[Job]:
     """The jobs of `make release-check`."""
     searches = [Job(module, SIM, (sys.executable, "-m", module)) for module in listed()["release-modules"]]
     tests = [f"tests/{name}" for name in listed()["release-tests"]]
-    return searches + [Job(name, KERNELS, (*PYTEST, "-qs", *KEEP_LOGS_OF_FAILURES, name)) for name in tests]
+    return [Job(name, KERNELS, (*PYTEST, "-qs", *KEEP_LOGS_OF_FAILURES, name)) for name in tests] + searches
 
 
 def is_chosen(job: Job, only: Sequence[str]) -> bool:
