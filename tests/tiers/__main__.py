@@ -106,10 +106,10 @@ def long_tier(only: str, at_once: int, labs: int, state: Path, show: bool, argum
 
 
 @main.command("release-check")
-@click.option("--labs", "at_once", type=click.IntRange(1), default=2, help="Labs or searches side by side.")
+@click.option("--labs", type=click.IntRange(1), default=2, help="Labs side by side. The searches run in idle time.")
 @click.option("--state", type=click.Path(path_type=Path), default=RUNS / "release.jsonl", help="Keeps the results.")
 @click.option("--show", is_flag=True, help="Run nothing, and say what has failed and what is left.")
-def release_check(at_once: int, state: Path, show: bool) -> None:
+def release_check(labs: int, state: Path, show: bool) -> None:
     """What a release needs beside `make test`. It goes on where the last run on the same commit has ended."""
     commit = source_commit()
     if not commit or commit.endswith("-dirty"):
@@ -121,7 +121,10 @@ def release_check(at_once: int, state: Path, show: bool) -> None:
         os.environ["CI"] = "true"  # a lab that cannot start then fails its job, instead of skipping it
         click.echo(f"{sum(not runner.has_passed(job) for job in jobs)} of {len(jobs)} jobs will run.")
         _choose_kernel()
-        runner.run_all(jobs, at_once)
+        with ThreadPoolExecutor(1) as pool:
+            searches = pool.submit(runner.run_all, _part(jobs, SIM), 1)
+            runner.run_all(_part(jobs, KERNELS), labs)
+            wait_for([searches])
         click.echo(f"\nThis run took {(time.monotonic() - began) / 60:.0f} min.")
     code = report(runner, jobs)
     click.echo("To go on: make release-check" if code else f"{commit} has passed.")

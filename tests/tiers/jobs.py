@@ -80,7 +80,9 @@ def jobs_of(tier: str, files: Mapping[str, Sequence[str]], arguments: Sequence[s
 
 def release_jobs() -> list[Job]:
     """The jobs of `make release-check`."""
-    searches = [Job(module, SIM, (sys.executable, "-m", module)) for module in listed()["release-modules"]]
+    searches = [
+        Job(module, SIM, (sys.executable, "-m", module), in_idle_time=True) for module in listed()["release-modules"]
+    ]
     tests = [f"tests/{name}" for name in listed()["release-tests"]]
     return [Job(name, KERNELS, (*PYTEST, "-qs", *KEEP_LOGS_OF_FAILURES, name)) for name in tests] + searches
 
