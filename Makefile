@@ -53,6 +53,8 @@ export SHELL_HELPERS
 
 # For the page.
 PROGRAMS += chromium:chromium
+# For the site's diagrams.
+PROGRAMS += dot:graphviz
 # For the rules and queries that docs/ offers to Prometheus.
 PROGRAMS += promtool:prometheus
 SERVICES += promtool:prometheus
@@ -189,6 +191,8 @@ docs: $(INSTALLED) ## write what docs/ has from the code: diagrams, layers, metr
 	$(PY) -m tests.supervisor.test_monitoring_docs
 
 site: $(INSTALLED) ## the manual as a web site with search, in dist/site; a broken link fails it
+	@eval "$$SHELL_HELPERS"
+	if ! command -v dot >/dev/null; then apt_install 'for the diagrams' graphviz; fi
 	rm -rf dist/site
 	$(PY) -m sphinx --quiet --fail-on-warning --fresh-env --conf-dir fixtures/site --doctree-dir build/site . dist/site
 

@@ -25,6 +25,8 @@ def test_each_page_is_in_the_sidebar_and_in_the_search(tmp_path: Path) -> None:
     for page in (path.removesuffix(".md") for path in page_paths().values()):
         assert f'href="docs/{page}.html"' in front
         assert f'"docs/{page}"' in search
+    diagrams = (ROOT / "docs/internals/machines.md").read_text().count("```mermaid")
+    assert (tmp_path / "docs/internals/machines.html").read_text().count(".svg") == diagrams > 0
 
 
 def test_a_broken_link_fails_the_build(tmp_path: Path) -> None:
