@@ -247,7 +247,7 @@ def test_each_state_in_a_line_of_drbd_is_explained(line: str, states: list[str])
 
 
 def test_any_sentence_of_a_page_leads_to_its_section() -> None:
-    found = search_manual("LVM's text is read off the disk below DRBD", read_manual_pages())
+    found = search_manual("The recovery stops the victim first", read_manual_pages())
     assert (found[0].page, found[0].heading) == ("split-brain", "Which files")
 
 
