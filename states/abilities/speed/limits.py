@@ -82,7 +82,7 @@ def _busiest_part(load: Load) -> Verdict:
         return Verdict(Limit.DISKS, f"{disk.name} on {disk.node} was busy {_of_the_time(part)}", remedy)
     for node, part in load.processors.items():
         if part >= FULLY:
-            remedy = f"To see what uses them, type `top` on {node}."
+            remedy = f"To see what uses the processors, type `top` on {node}."
             return Verdict(Limit.PROCESSORS, f"those of {node} were busy {_of_the_time(part)}", remedy)
     if load.link_seconds is not None and (part := load.link_seconds / load.seconds) >= MOSTLY:
         remedy = "A faster cable of its own between the nodes would help."
