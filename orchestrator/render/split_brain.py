@@ -32,7 +32,7 @@ def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO, se
         "bold red",
     )
     if not found.ancestor:
-        print_wrapped(out, "The nodes lost contact long ago, so the amounts below may be too low.", "yellow")
+        print_wrapped(out, "DRBD no longer knows when the nodes parted, so the amounts may be too low.", "yellow")
     table = Table(padding=(0, 1 if out.width >= WIDE_TERMINAL_COLUMNS else 0))
     for heading in ("node", "role", "disk", "connection", "changed since", "serves"):
         table.add_column(heading, overflow="fold")  # a node's name has to be whole: it is typed next

@@ -127,7 +127,7 @@ def _explain_split_brain(case: PairUnderDiagnosis) -> SummaryAndAdvice:
 
 def _explain_old_split_brain(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     said = (
-        f"{join_with_and([side.node for side in case.sides])} lost each other long ago, and both went on alone. DRBD "
+        f"{join_with_and([side.node for side in case.sides])} lost each other, and both went on alone. DRBD "
         "no longer knows which blocks differ, so the disk that you keep is copied completely over the other one"
     )
     return said, _recover_splitbrain_advice(case)

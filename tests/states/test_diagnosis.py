@@ -183,7 +183,7 @@ MADE: dict[str, tuple[ResourceOnNode, ResourceOnNode, Cause, str]] = {
         ATTACHED.changed(identifiers=Identifiers.parse(HISTORY[0])),
         ATTACHED.changed(identifiers=Identifiers.parse(HISTORY[1])),
         Cause.SPLIT_BRAIN_HISTORY,
-        "long ago",
+        "no longer knows which blocks differ",
     ),
     "verify found blocks": (ATTACHED.changed(out_of_sync=40), ATTACHED, Cause.MARKED, "40 KiB"),
     "old protocol": (

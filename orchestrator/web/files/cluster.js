@@ -135,7 +135,7 @@ function splitBrain(split, nodes, work, tools) {
     h("h2", {}, sign("differ"), h("span", {}, `${split.resource} has two versions. Which one stays?`)),
     h("p", {}, `${split.sides.map((side) => side.node).join(" and ")} lost each other, and each went on alone${parted}. `,
       "Only one version can stay. The changes of the other one are saved in an archive first, and “orchestrate splitbrain put-back” brings its files back.",
-      !split.ancestor && " They parted long ago, so the amounts below may be too low."),
+      !split.ancestor && " DRBD no longer knows when they parted, so the amounts below may be too low."),
     work && h("p", { class: "held" }, sign("busy"), `${WORK[work]}. If you still have to choose when that has ended, the commands appear here.`),
     free && !work && h("div", { class: "remedy free" },
       h("p", {}, split.agreed ? `A recovery has begun: ${split.agreed} loses its changes. To continue, type:`

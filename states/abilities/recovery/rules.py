@@ -335,8 +335,7 @@ def refuse_if_survivor_would_lose(loss: DiscardContext) -> Found:
     found = [one.handshake_with_discard_flag for one in loss.per_volume_contexts]
     if any(one.uncounted for one in found):
         return (
-            "the two nodes parted so long ago that DRBD no longer knows which blocks changed: an archive would not be "
-            "complete",
+            "DRBD no longer knows which blocks have changed since the nodes parted: an archive would not be complete",
             "nothing was connected. Save the victim's whole disk first: orchestrate explain 'Save the victim'",
         )
     split = [
