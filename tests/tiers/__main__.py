@@ -13,7 +13,7 @@ from typing import TypeVar
 
 import click
 
-from fixtures.lab import kernel
+from fixtures.lab import kernel, unstable_kernel
 from orchestrator.commit import source_commit
 from tests.tiers import fast_kernel
 from tests.tiers.choice import ROOT, TEST, TEST_ALL
@@ -121,6 +121,8 @@ def release_check(labs: int, state: Path, show: bool) -> None:
         os.environ["CI"] = "true"  # a lab that cannot start then fails its job, instead of skipping it
         click.echo(f"{sum(not runner.has_passed(job) for job in jobs)} of {len(jobs)} jobs will run.")
         _choose_kernel()
+        if os.environ[kernel.VARIABLE] == kernel.UNSTABLE:  # a working week on GFS2 would exhaust its memory
+            os.environ[kernel.VARIABLE] = str(unstable_kernel.provide_without_gfs2_leak())
         with ThreadPoolExecutor(1) as pool:
             searches = pool.submit(runner.run_all, _part(jobs, SIM), 1)
             runner.run_all(_part(jobs, KERNELS), labs)
