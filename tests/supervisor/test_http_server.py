@@ -229,7 +229,7 @@ async def test_an_address_that_is_taken_is_had_when_it_is_free(tmp_path: Path, m
 async def test_no_descriptor_for_a_client_ends_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Whoever asks for metrics while the process has no file left to open: the server goes on when there are some
     again."""
-    monkeypatch.setattr(http_server, "backoff_seconds", lambda _: 0.05)
+    monkeypatch.setattr(http_server, "RECONNECT_SECONDS", (0.05,))
     async with serving(tmp_path) as server:
         address = server.address
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
