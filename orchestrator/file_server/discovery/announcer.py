@@ -27,7 +27,7 @@ _VALUES = {
     "replaced": " ".join(DISCOVERY_UNITS),
 }
 SCRIPT = "".join(f"{name}={shlex.quote(value)}\n" for name, value in _VALUES.items())
-SCRIPT += read_scripts("file_server/discovery/calls.sh")
+SCRIPT += read_scripts("node/own_unit.sh", "file_server/discovery/calls.sh")
 
 
 async def install_announcers(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:

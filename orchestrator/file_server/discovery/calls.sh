@@ -1,26 +1,11 @@
-# Installs, removes and looks at the unit that announces the pair. The lines above set $unit, $unit_path, $folder, $run_folder and $replaced.
+# Installs, removes and looks at the unit that announces the pair. After node/own_unit.sh. The lines above set $run_folder and $replaced.
 # $replaced: the units of the daemons' packages. They would announce the node itself, and that of wsdd2 would start smbd on a standby.
-has_unit() { printf '%s' "$1" | cmp -s - "$unit_path"; } # TEXT
-
 install_announcer() { # UNIT-TEXT [PATH CONTENT]...: prints what is still wrong
-	local text="$1"
-	shift
 	[ -d /run/systemd/system ] || { printf 'this node has no systemd\n'; return; }
-	if ! has_unit "$text" || ! systemctl -q is-active "$unit"; then
-		rm -f "$unit_path" && write_announcer_files "$@" && mask_replaced_units || return
-		printf '%s' "$text" >"$unit_path.new" && sync -f "$folder" && mv "$unit_path.new" "$unit_path" || return
-		systemctl -q enable "$unit" && sync -f "$unit_path" && systemctl restart "$unit" || return
+	if ! has_unit "$1" || ! systemctl -q is-active "$unit"; then
+		mask_replaced_units && replace_unit "$@" || return
 	fi
 	missing_programs
-}
-write_announcer_files() { # [PATH CONTENT]...: the daemons read them without being root
-	umask 022
-	rm -rf "$folder" || return
-	while [ $# -ge 2 ]; do
-		set -- "$folder/$1" "$@"
-		mkdir -p "${1%/*}" && printf '%s' "$3" >"$1" || return
-		shift 3
-	done
 }
 # shellcheck disable=SC2086 # several words
 mask_replaced_units() {
@@ -32,8 +17,7 @@ mask_replaced_units() {
 # shellcheck disable=SC2086 # several words
 remove_announcer() {
 	[ -e "$folder" ] || return 0
-	[ ! -e "$unit_path" ] || systemctl -q disable --now "$unit" || return
-	rm -f "$unit_path" && systemctl -q unmask $replaced && rm -rf "$folder"
+	systemctl -q unmask $replaced && remove_own_unit
 }
 remove_announcer_of() { # MOUNT...: another cluster.toml may describe the shares of these nodes
 	local line mount
