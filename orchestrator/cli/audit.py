@@ -13,7 +13,6 @@ import click
 
 from orchestrator.abilities.audit.events import Action, FileEvent
 from orchestrator.abilities.audit.log import Search, fold
-from orchestrator.abilities.audit.samba_lines import is_audited
 from orchestrator.abilities.audit.search import Found, search_logs
 from orchestrator.abilities.versions.paths import as_typed, format_time, parse_path
 from orchestrator.abilities.versions.reports import read_reports
@@ -26,6 +25,7 @@ from orchestrator.cli.versions import json_option, read_versions_config, shown
 from orchestrator.config import Config
 from orchestrator.config.validate_versions import served_folders
 from orchestrator.errors import ConfigError
+from orchestrator.file_server.flusher.samba_lines import is_audited
 
 NODE_NOT_ASKED = 6
 

@@ -25,11 +25,12 @@ def harmful_gfs2_option(config: Config, name: str, options: str) -> tuple[str, s
 
 def options_for_shares(config: Config, name: str) -> tuple[str, ...]:
     """Return the mount options that the shares of a service or a file system need. Samba flushes data, but no new,
-    renamed or deleted name. `dirsync` does that. GFS2 ignores `dirsync`, and has ACLs only with `acl`."""
-    shares = [one for one in config.share.values() if one.is_managed and name in (one.service, one.filesystem)]
-    if not shares or config.samba.clustering == "none":
+    renamed or deleted name. `dirsync` does that. GFS2 ignores `dirsync`, so it is mounted with `sync`, which a node's
+    flusher removes while it does that work. GFS2 has ACLs only with `acl`."""
+    shares = [one for one in config.share.values() if name in (one.service, one.filesystem)]
+    if config.samba.clustering == "none":
         return ()
-    rights = () if name in config.service else ("acl",)
+    rights = ("acl",) if name not in config.service and any(one.is_managed for one in shares) else ()
     if not any(one.sync for one in shares):
         return rights
     if not config.samba.sync_names:
@@ -37,13 +38,20 @@ def options_for_shares(config: Config, name: str) -> tuple[str, ...]:
     return *rights, "dirsync" if name in config.service else "sync"
 
 
+def is_sync_written(config: Config, name: str) -> bool:
+    """Whether the owner has written `sync` or `dirsync` into the options of a service or a file system."""
+    return any(one in FLUSH_EACH_NAME for one in _written_options(config, name).split(","))
+
+
 def is_sync_unwanted(config: Config, name: str) -> bool:
     """Whether a running mount is to lose `sync` or `dirsync`, because the owner has chosen `sync_names = false`."""
-    is_written = any(one in FLUSH_EACH_NAME for one in mount_options(config, name).split(","))
-    return COMMIT_EACH_SECOND in options_for_shares(config, name) and not is_written
+    return COMMIT_EACH_SECOND in options_for_shares(config, name) and not is_sync_written(config, name)
+
+
+def _written_options(config: Config, name: str) -> str:
+    return (config.service.get(name) or config.filesystem[name]).options
 
 
 def mount_options(config: Config, name: str) -> str:
     """Return all mount options of a service or a file system, as mount(8) takes them."""
-    written = (config.service.get(name) or config.filesystem[name]).options
-    return ",".join(filter(None, (written, *options_for_shares(config, name)))) or "defaults"
+    return ",".join(filter(None, (_written_options(config, name), *options_for_shares(config, name)))) or "defaults"

@@ -25,7 +25,7 @@ NEW_PAIR_SAMBA_KEYS = {
 @frozen
 class ShareSection:
     """[share.NAME]: A folder that Samba [serves](../guide/shares.md) as `NAME`. A share of a `[filesystem.NAME]` that
-    has only `path` and `options` gets only these: its folder, its rights and its safety are left to you."""
+    has only `path` and `options` leaves its folder and its rights to you."""
 
     filesystem: str = ""
     """The file system that has the folder. Empty: the only one. Values: a [filesystem.NAME]."""
@@ -57,7 +57,7 @@ class ShareSection:
 
     @property
     def is_managed(self) -> bool:
-        """Whether `up` makes the share's folder, and sets its rights and its safety options."""
+        """Whether `up` makes the share's folder, and sets its rights."""
         lists = self.read or self.write or self.guests or self.admins
         return bool(self.service or lists or self.private or self.time_machine)
 

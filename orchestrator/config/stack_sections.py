@@ -111,8 +111,7 @@ class SambaSection:
     boolean."""
     sync_names: bool = field(default=True, kw_only=True)
     """`false`: confirmed contents stay safe, but a new, renamed or deleted name reaches the disks
-    [a second or two later](../guide/shares.md#speed-instead-of-safety). That is several times faster on a GFS2. Values:
-    boolean."""
+    [a second or two later](../guide/shares.md#speed-instead-of-safety). That saves some flushes. Values: boolean."""
     lost_client_seconds: int = field(default=120, kw_only=True)
     """The locks of a client that has vanished from the network end after so long. It replaces `socket options` of your
     smb.conf. 0: that setting stays yours, and Linux waits two hours. Values: seconds, 0 or 60 to 7200."""

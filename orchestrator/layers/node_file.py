@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from attrs import field, frozen
 
@@ -12,7 +12,7 @@ from attrs import field, frozen
 class NodeFile:
     """A file that a node has to have. `mode`: as chmod takes it. `secret`: its lines are never shown. `ours`: a
     program of this package, which a newer one replaces without a question. `earlier`: what an earlier release
-    wrote, which is replaced in the same way."""
+    wrote, which is replaced in the same way. `is_earlier`: tells further texts of that kind."""
 
     path: str
     text: str = field(repr=False)  # with a password in it, some of them
@@ -20,6 +20,7 @@ class NodeFile:
     secret: bool = False
     ours: bool = False
     earlier: tuple[str, ...] = field(default=(), repr=False)
+    is_earlier: Callable[[str], bool] = field(default=lambda _: False, repr=False, eq=False)
 
     def matches_text(self, text: str) -> bool:
         """True if the text is as it has to be."""
@@ -29,7 +30,7 @@ class NodeFile:
     def may_overwrite(self, text: str) -> bool:
         """True if the text differs and can be replaced, because no administrator wrote it."""
         older = self.ours or text.strip() in map(str.strip, self.earlier) or is_package_default_file(self.path, text)
-        older = older or (self.path == LVM_CONF and self._hides_fewer_disks(text))
+        older = older or self.is_earlier(text) or (self.path == LVM_CONF and self._hides_fewer_disks(text))
         return older and not self.matches_text(text)
 
     def _hides_fewer_disks(self, text: str) -> bool:

@@ -153,6 +153,7 @@ FOLDERS_WITH_PROBES: tuple[str, ...] = (
     "abilities.ups",
     "abilities.versions",
     "file_server.ctdb",
+    "file_server.flusher",
 )
 """Packages below `orchestrator` whose `probe.py` has `PROBES`."""
 

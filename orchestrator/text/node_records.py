@@ -86,6 +86,7 @@ RECORD_PATHS = {
     "PREPARED_DIR": f"{RUN}/prepared",  # /LAYER: a digest of its step, then its mounts; until one is mounted anew
     "DOMAIN_SETTINGS_FILE": f"{RUN}/domain.conf",  # lines of smb.conf for a member; written after each mount
     "SERVED_SHARES_FILE": f"{RUN}/shares",  # lines NAME|FOLDER that smbd was last told of
+    "FLUSHER_FILE": f"{RUN}/flusher-state",  # lines KIND REASON of what is wrong; while the flusher runs
     "NFS_SETTINGS_FILE": f"{RUN}.nfs.conf",  # "# ADDRESS", then lines of nfs.conf(5); while the NFS server runs
     "NFS_STOPPING_FILE": f"{RUN}/nfs-stopping",  # PID UPTIME of the program that stops the NFS server; while that runs
     "NFS_LEASES_OFF_FILE": f"{RUN}/nfs-leases-off",  # empty; while fs.leases-enable is off only for the NFS server

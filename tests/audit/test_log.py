@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from orchestrator.abilities.audit import log
 from orchestrator.abilities.audit.events import Action, FileEvent, format_log_line, parse_log_line, parse_samba_line
 from orchestrator.abilities.audit.log import BLOCK_BYTES, AuditLog, Search, log_parts
-from orchestrator.abilities.audit.owners_samba import OwnersSamba
 from orchestrator.abilities.audit.spool import Spool
 from states.abilities.ransomware.incident import Client
 
@@ -94,13 +93,6 @@ def test_each_line_of_the_spool_comes_once_across_a_rotation_and_a_restart(tmp_p
     spool = Spool(path)
     assert (spool.take_lines(), spool.take_lines()) == (["four"], [])
     spool.close()
-
-
-def test_the_owners_log_level_stays(tmp_path):
-    (tmp_path / "more.conf").write_text("Debug Level = 1 \\\n auth:3\n")
-    (tmp_path / "smb.conf").write_text(f"[global]\n;log level = 9\nlogging = systemd\ninclude = {tmp_path}/more.conf\n")
-    first, second = OwnersSamba.read(tmp_path / "smb.conf").lines_for_audit.splitlines()
-    assert (first.split()[3:5], second) == (["1", "auth:3"], "logging = systemd file@1")
 
 
 @pytest.mark.parametrize(("text", "found"), [("ali", 2), ("ALİ", 1), ("müller", 2), ("Mu\u0308ller", 2), ("отчёт", 2)])

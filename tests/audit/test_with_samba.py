@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from fixtures.lab.system import wait_until
-from orchestrator.abilities.audit import places
 from orchestrator.abilities.audit.events import parse_samba_line
-from orchestrator.abilities.audit.owners_samba import OwnersSamba
 from orchestrator.abilities.ransomware import lock_out
 from orchestrator.abilities.ransomware import places as ransomware_places
 from orchestrator.abilities.versions.places import ROOM_FILE
+from orchestrator.file_server.flusher.on_node import places
+from orchestrator.file_server.flusher.on_node.owners_samba import OwnersSamba
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import PACKAGE
 from states.abilities.ransomware.incident import Client
@@ -25,7 +25,7 @@ MORE = "[samba]\nstreams = true\n[supervise]\non_nodes = true\n[versions]\n"
 def pair(tmp_path_factory):
     with started_pair(tmp_path_factory.mktemp("audit")) as made:
         made.path.write_text(CLUSTER + MORE)
-        made.first.write(str(places.LOG_LEVEL_FILE), OwnersSamba().lines_for_audit)
+        made.first.write(str(places.LOG_LEVEL_FILE), OwnersSamba().log_lines(places.SPOOL_FILE))
         made.serve(made.first)
         for name in ("anna", "bob"):
             made.type(f"user add {name}", "word")

@@ -93,7 +93,9 @@ def test_an_older_file_keeps_its_smb_conf_and_is_offered_each_key_that_it_does_n
 
 def test_streams_reach_a_share_without_lists_in_the_order_that_works(tmp_path):
     own = '[share.a]\npath = "a"\noptions = {"vfs objects" = "streams_xattr recycle"}\n[samba]\nstreams = true'
-    assert "vfs objects = recycle fruit streams_xattr\n" in render_samba_conf(loaded(tmp_path, f"{FENCED}\n{own}"))
+    assert "vfs objects = recycle full_audit fruit streams_xattr syncops\n" in render_samba_conf(
+        loaded(tmp_path, f"{FENCED}\n{own}")
+    )
 
 
 def test_a_mount_takes_any_letter_and_names_what_it_does_not_take(tmp_path):
@@ -107,7 +109,7 @@ def test_a_mount_takes_any_letter_and_names_what_it_does_not_take(tmp_path):
         (PAIR, "files", "defaults"),
         (f'{PAIR}options = "noatime"\n[share.a]\n[share.b]\nsync = false', "files", "noatime,dirsync"),
         (PAIR + '[share.b]\nsync = false\noptions = {"sync always" = "yes"}', "files", "defaults"),
-        (FENCED, "opt", "noatime"),
+        (FENCED, "opt", "noatime,sync"),
         (f'{FENCED}\n[share.a]\nwrite = ["*"]', "opt", "noatime,acl,sync"),
         (f"{PAIR}[samba]\nsync_names = false\n[share.a]", "files", "commit=1"),
         (
@@ -125,5 +127,5 @@ def test_only_a_safe_share_slows_its_mount(tmp_path, text, name, options):
 @pytest.mark.parametrize(("path", "noted"), [("19%Umsatz", True), ("homes/%U", False)])
 def test_a_share_that_is_left_to_its_owner_keeps_sambas_variables(tmp_path, path, noted):
     config = loaded(tmp_path, f'{FENCED}\n[share.a]\npath = "{path}"')
-    assert render_samba_conf(config).endswith(f"[a]\n\tpath = /opt/{path}\n\tread only = no\n")
+    assert f"[a]\n\tpath = /opt/{path}\n\tread only = no\n" in render_samba_conf(config)
     assert ("share.a.path" in [one.key for one in parse_config_leniently(config.path).notes]) is noted

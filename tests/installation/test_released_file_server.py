@@ -109,11 +109,9 @@ def test_no_file_that_it_wrote_needs_apply_config(node, config):
     assert not [one.path for one, text in kept.items() if not (one.matches_text(text) or one.may_overwrite(text))]
 
 
-@pytest.mark.parametrize("layer", ["users", "shares", "exports"])
+@pytest.mark.parametrize("layer", ["users", "exports"])
 def test_what_it_has_prepared_on_the_mount_is_not_done_again(layer, config):
-    """Another digest for the users would restart smbd. The keepalive is new, so with it the shares are reloaded once."""
-    if layer == "shares":
-        config = evolve(config, samba=evolve(config.samba, lost_client_seconds=0))
+    """Another digest for the users would restart smbd. The shares get new safeguards, so they are reloaded once."""
     step = Step(Action.START_LAYER, "linux-nas02", "", f"{layer} files")
     _, record, digest, *_ = layer_step_argv(step, StepContext(config, ClusterFacts(), ""))
     assert files_of_node("linux-nas02")[f"/run/orchestrate/prepared/{record}"] == f"{digest}\n/srv/files\n"

@@ -18,11 +18,12 @@ from orchestrator.layers.profiles import (
     MODERN_PROFILE,
     expected_stack,
     layer_step_argv,
+    layer_step_scripts,
 )
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
-from orchestrator.text.read_shell_scripts import PACKAGE
+from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
 from states.model.goal import Step
 from states.model.step_kinds import Action
 from tests.support.stack_cluster import CTDB, FENCED, ONE, OTHER, PLAIN, facts_of, loaded
@@ -89,7 +90,8 @@ def test_shares_are_rendered_with_their_options(tmp_path: Path) -> None:
     text = CTDB.replace('filesystem = "opt"\n', 'filesystem = "opt"\npath = "team/x"\noptions = {"guest ok" = "yes"}\n')
     found = render_samba_conf(loaded(tmp_path, text))
     assert "[global]\n\tclustering = yes\n" in found
-    assert "[public]\n\tpath = /opt/team/x\n\tread only = no\n\tguest ok = yes" in found
+    assert "[public]\n\tpath = /opt/team/x\n\tread only = no\n" in found
+    assert "\tguest ok = yes" in found
     plain = render_samba_conf(loaded(tmp_path, FENCED))
     assert "clustering" not in plain
     assert "\tpath = /opt\n" in plain
@@ -179,9 +181,11 @@ def test_every_share_that_several_nodes_serve_gets_fileid_and_keeps_its_own_modu
     from fixtures.sim.layers.stage import Scene, play
 
     config = loaded(tmp_path, CTDB)
-    start = layer_step_argv(Step(Action.START_LAYER, ONE, "", "samba"), StepContext(config, facts_of(config), ""))
+    step = Step(Action.START_LAYER, ONE, "", "samba")
+    start = layer_step_argv(step, StepContext(config, facts_of(config), ""))
     assert start == ["start_samba", "/etc/samba/smb.conf", "/opt"]
-    script = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts, SCRIPT, "include_shares /etc/samba/smb.conf /opt"))
+    functions = (look.SCRIPT, *MODERN_PROFILE.look_scripts, SCRIPT, read_scripts(*layer_step_scripts(step, config)))
+    script = "\n".join((*functions, "include_shares /etc/samba/smb.conf /opt"))
     found: list[str] = []
 
     async def act(scene: Scene) -> None:
@@ -200,7 +204,11 @@ def test_every_share_that_several_nodes_serve_gets_fileid_and_keeps_its_own_modu
     assert found[0] == found[1]
     assert found[0].startswith(SMB_CONF)
     lists = dict(re.findall(r"^\[(\w+)\]\n\tvfs objects = (.*)$", found[0].removeprefix(SMB_CONF), re.MULTILINE))
-    assert lists == {"old": "fileid acl_xattr", "mac": "fileid catia fruit", "public": "fileid acl_xattr"}
+    assert lists == {
+        "old": "fileid acl_xattr",
+        "mac": "fileid catia fruit",
+        "public": "fileid full_audit acl_xattr syncops",
+    }
 
 
 DEBIANS = """\

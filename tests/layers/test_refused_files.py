@@ -9,9 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.layers.profiles import MODERN_PROFILE, layer_step_argv
+from orchestrator.layers.profiles import MODERN_PROFILE, layer_step_argv, layer_step_scripts
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.goal import Step
 from states.model.step_kinds import Action
 from tests.support.stack_cluster import CTDB, ONE, PLAIN, facts_of, loaded
@@ -60,11 +61,11 @@ class Node:
 
     def start(self, layer: str) -> subprocess.CompletedProcess[str]:
         """What the step sends for this layer, and for samba only what it writes: there is no service here."""
-        function, *arguments = layer_step_argv(
-            Step(Action.START_LAYER, ONE, "", layer), StepContext(self.config, facts_of(self.config), "")
-        )
+        step = Step(Action.START_LAYER, ONE, "", layer)
+        function, *arguments = layer_step_argv(step, StepContext(self.config, facts_of(self.config), ""))
         function = {"start_samba": "include_shares"}.get(function, function)
-        script = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts, SCRIPT))
+        own = read_scripts(*layer_step_scripts(step, self.config))
+        script = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts, SCRIPT, own))
         assert LIMIT in script
         script = script.replace(LIMIT, "timeout -k 1 1 ")
         for place in ("/etc/", "/run/"):
@@ -139,7 +140,7 @@ LISTS = f"case $2 in *.plain) printf '{SHOWN}'; exit ;; esac"
 
 def serving(node: Node) -> dict[str, str]:
     """A node that has served before, by another list of modules."""
-    node.write(SAMBA, "[public]\n\tpath = /opt\n")
+    node.write(SAMBA, "[global]\n\tclustering = yes\n[public]\n\tpath = /opt\n")
     node.write(SMB_CONF, f"{MINE}\n[global]\n\tinclude = {node.root}{SAMBA}\n")
     node.write("/etc/samba/orchestrate.modules.conf", "# an older list\n")
     return node.files()
@@ -187,6 +188,7 @@ def test_without_ctdb_the_list_of_modules_is_empty(node: Node, tmp_path: Path) -
     """A share that is gone would stay in smb.conf by its modules alone."""
     serving(node)
     node.write("/etc/samba/orchestrate.modules.conf", "[gone]\n\tvfs objects = fileid\n")
+    node.write(SAMBA, "[public]\n\tpath = /opt\n")
     node.config = loaded(tmp_path, PLAIN)
     node.tool("testparm", f"{LISTS}; echo 'Loaded services file OK.' >&2")
     assert node.start("samba").returncode == 0

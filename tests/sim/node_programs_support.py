@@ -12,7 +12,6 @@ from unittest import mock
 from attrs import evolve
 
 from fixtures.sim.layers.stage import NAMES
-from orchestrator.abilities.audit import samba_lines
 from orchestrator.abilities.backup import get_back, start
 from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
 from orchestrator.abilities.ransomware import job as ransomware
@@ -24,6 +23,7 @@ from orchestrator.config import validate_versions
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
+from orchestrator.file_server.flusher import samba_lines
 from orchestrator.file_server.samba import share_lines, vfs_modules
 from orchestrator.node_call import NodeShell, call_node, output_of
 from states.abilities.backup.record import BackupRecord, GoodBackup

@@ -6,10 +6,9 @@ import pytest
 from attrs import evolve
 
 from fixtures.obedient.terminal import Terminal
-from fixtures.sim.layers.gfs2.cache_unit import PATH
 from fixtures.sim.layers.stage import play
 from fixtures.sim.transport import SimTransport
-from orchestrator.abilities.gfs2_cache.install import PROGRAM_PATH, install_cache_limit
+from orchestrator.abilities.gfs2_cache.install import PROGRAM_PATH, UNIT, install_cache_limit
 from orchestrator.abilities.gfs2_cache.probe import PROBES
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.node.look_at_all import look_at_all_nodes
@@ -54,7 +53,7 @@ def test_the_unit_follows_cluster_toml():
         files = scene.world.machines[1].files
         for limit in (5000, 5000, 20000, 0):
             await install(remote_with(scene, limit))
-            assert f"{PROGRAM_PATH}\n" in files.read(PATH)
+            assert f"{PROGRAM_PATH}\n" in files.read(f"/etc/systemd/system/{UNIT}")
             assert f" most_files={limit} " in files.read(PROGRAM_PATH)
 
     assert not play(0, act).unknown()

@@ -7,7 +7,7 @@ import pytest
 from orchestrator.abilities.speed import parse
 from orchestrator.abilities.speed.measure import SCRIPT
 from states.abilities.speed.expectation import describe_slow_disks
-from states.abilities.speed.limits import FASTER_DISKS, NAMES_LATER, DiskWork, Limit, Load, judge
+from states.abilities.speed.limits import FASTER_DISKS, NAMES_LATER, WHY_SYNC, DiskWork, Limit, Load, judge
 
 
 def load(disk=0.1, processors=0.1, link=0.1, flushes=100):
@@ -33,8 +33,8 @@ def test_a_limit_is_named_only_with_its_fact(measured, is_sync, limit, seen):
 def test_a_remedy_is_named_only_if_it_would_help():
     assert judge(load(disk=0.9), is_mounted_sync=False, shares_need_sync=False).remedy == FASTER_DISKS
     assert not judge(load(disk=0.9, flushes=9000), is_mounted_sync=False, shares_need_sync=False).remedy
-    assert judge(load(disk=0.9), is_mounted_sync=True, shares_need_sync=True).remedy == NAMES_LATER
-    assert "sync_names" not in judge(load(disk=0.9), is_mounted_sync=True, shares_need_sync=False).remedy
+    assert judge(load(disk=0.9), is_mounted_sync=True, shares_need_sync=True).remedy == WHY_SYNC
+    assert "orchestrate check" not in judge(load(disk=0.9), is_mounted_sync=True, shares_need_sync=False).remedy
 
 
 def test_only_slow_disks_are_described_by_the_slower_one():

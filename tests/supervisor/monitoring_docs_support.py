@@ -13,8 +13,10 @@ ONLY_FOR_CHECK = re.compile(
     r"|connections/|shares/|discovery/|gfs2_cache/|preparation/"
 )
 WEAK_SET_UPS = {
+    "flusher-missing",
     "handler-missing",
     "mount-top-open",
+    "mounted-sync",
     "risky-setting",
     "shares-untried",
     "thin-pool-small",

@@ -8,11 +8,9 @@ from enum import Enum
 
 from attrs import frozen
 
+from orchestrator.file_server.flusher.on_node.reports import MARK, UNPROVEN
 from states.abilities.ransomware.incident import Client
 
-MARK, UNPROVEN = "orchestrate", "?"
-OPERATIONS = "create_file renameat unlinkat"
-"""Their names are the same from Samba 4.12 on. An unknown name would close the share."""
 WRITE_ACCESS = 0x2 | 0x4 | 0x02000000 | 0x10000000 | 0x40000000
 """FILE_WRITE_DATA, FILE_APPEND_DATA, MAXIMUM_ALLOWED, GENERIC_ALL and GENERIC_WRITE of [MS-SMB2] 2.2.13.1."""
 SAMBA_LINE = re.compile(
@@ -44,11 +42,6 @@ class FileEvent:
     path: str
     target: str = ""
     pid: int = 0
-
-
-def samba_prefix(*, forces_user: bool) -> str:
-    """Return the value of `full_audit:prefix`. With `force user`, only the name that the client has claimed is left."""
-    return f"{MARK}|%d|{f'{UNPROVEN}%U' if forces_user else '%u'}|%I|%m"
 
 
 def parse_samba_line(line: str, at: float, mounts: Mapping[str, str], guest: str) -> FileEvent | None:

@@ -9,16 +9,16 @@ from pathlib import Path
 from attrs import Factory, define
 
 from orchestrator.abilities.audit import places
-from orchestrator.abilities.audit.events import MARK, FileEvent, parse_samba_line
+from orchestrator.abilities.audit.events import FileEvent, parse_samba_line
 from orchestrator.abilities.audit.log import AuditLog
-from orchestrator.abilities.audit.owners_samba import OwnersSamba
 from orchestrator.abilities.audit.spool import Spool
 from orchestrator.abilities.versions.settings import GuardSettings
-from orchestrator.abilities.versions.store import read_note, replace_file
+from orchestrator.file_server.flusher.on_node.owners_samba import OwnersSamba
+from orchestrator.file_server.flusher.on_node.places import SPOOL_DIR, SPOOL_FILE
 
 BATCH_SECONDS = 0.1
 SETTINGS_SECONDS = 30.0
-"""So soon a change of the owner's `log level` holds."""
+"""So soon a change of the owner's smb.conf holds."""
 
 
 @define
@@ -35,16 +35,16 @@ class Recorder:
 
     def run(self) -> None:
         """Record for ever. Raises OSError if the reports cannot be read."""
-        places.SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
-        spool, log = Spool(places.SPOOL_FILE), AuditLog(places.LOG_DIR, self.settings.rules.audit_days)
+        SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
+        spool, log = Spool(SPOOL_FILE), AuditLog(places.LOG_DIR, self.settings.rules.audit_days)
         settings_at = -SETTINGS_SECONDS
         try:
             while True:
                 if is_due := time.monotonic() - settings_at >= SETTINGS_SECONDS:
                     settings_at = time.monotonic()
-                    self._tell_samba_where_to_report()
+                    self.samba = OwnersSamba.read(Path(self.settings.smb_conf))
                 now, guest = time.time(), self.samba.guest
-                lines = (line for line in spool.take_lines() if MARK in line)
+                lines = spool.take_lines()
                 events = [one for line in lines if (one := parse_samba_line(line, now, self.mounts, guest))]
                 self.hear(events)
                 self._write(log, events, trims=is_due)
@@ -52,12 +52,6 @@ class Recorder:
                 spool.wait(SETTINGS_SECONDS)
         finally:
             spool.close()
-
-    def _tell_samba_where_to_report(self) -> None:
-        """Each smbd notices the new file by itself: a new one at once, and the others within three minutes."""
-        self.samba = OwnersSamba.read(Path(self.settings.smb_conf))
-        if read_note(places.LOG_LEVEL_FILE) != self.samba.lines_for_audit.strip():
-            replace_file(places.LOG_LEVEL_FILE, self.samba.lines_for_audit)
 
     def _write(self, log: AuditLog, events: list[FileEvent], *, trims: bool) -> None:
         try:

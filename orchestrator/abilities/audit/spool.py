@@ -1,4 +1,5 @@
-"""Reads the file in memory to which each smbd appends its reports. Runs on a node.
+"""Reads the file in memory to which the flusher appends Samba's reports, or each smbd while no flusher runs.
+Runs on a node.
 
 Samba's own log is used, and not syslog: journald drops bursts, and would fill the system's journal with each look into
 a folder. An smbd never waits for this reader.

@@ -91,7 +91,7 @@ async def compare_served(transport: Transport, config: Config, served: Served) -
     await ask_each(served.nodes, ask)
     model = setups.pop(served.serving or served.nodes[0])
     described = frozenset(name.lower() for name in config.share)
-    managed = frozenset(name.lower() for name, share in config.share.items() if share.is_managed)
+    managed = frozenset(name.lower() for name, share in config.share.items() if share.is_managed or not share.sync)
     one_identity = bool(config.server_name) and served.has_unit("samba")
     found: list[Problem] = []
     for other in list(setups.values()) or [model]:

@@ -16,7 +16,6 @@ from pathlib import Path
 
 from attrs import define
 
-from orchestrator.abilities.audit import places as audit_places
 from orchestrator.abilities.clients.holders import FileHolders
 from orchestrator.abilities.placing.on_node import opened
 from orchestrator.abilities.ransomware import places as ransomware_places
@@ -114,9 +113,8 @@ class Commands:
 
     def uninstall(self) -> None:
         """Let all clients write, and remove the records of the guard, which has ended. The audit log stays."""
-        for folder in (ransomware_places.FOLDER, audit_places.SPOOL_DIR):
-            if folder.exists():
-                shutil.rmtree(folder)
+        if ransomware_places.FOLDER.exists():
+            shutil.rmtree(ransomware_places.FOLDER)
         for path in (places.GAVE_WAY_FILE, places.READINGS_FILE, places.ROOM_FILE, Path(PLACES["FREE_ROOM_PROGRAM"])):
             path.unlink(missing_ok=True)
         self.let_writes_go_on()

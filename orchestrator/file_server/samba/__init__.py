@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from attrs import evolve
+
 from orchestrator.file_server.ctdb.versions import smbd_version
 from orchestrator.file_server.samba import files, parse, steps
 from orchestrator.layers.layer_driver_types import Call, ExpectedStack, Subject, call, systemd_wants_symlink_patterns
@@ -29,11 +31,12 @@ def _boot_links(expected: ExpectedStack) -> tuple[str, ...]:
     return systemd_wants_symlink_patterns(*(f"{unit}.service" for unit in units))
 
 
+SMBD = make_systemd_layer_driver(
+    debian_unit_of("samba"), steps.start_samba_argv, call("stop_samba"), parse.smbd_state, program=smbd_version
+)
 SAMBA = Subject(
     layers={
-        "samba": make_systemd_layer_driver(
-            debian_unit_of("samba"), steps.start_samba_argv, call("stop_samba"), parse.smbd_state, program=smbd_version
-        ),
+        "samba": evolve(SMBD, scripts=("file_server/samba/modules.sh",)),
     },
     look_script=read_scripts("file_server/samba/answers.sh", "file_server/samba/look.sh"),
     act_script=read_scripts("file_server/samba/act.sh"),

@@ -11,7 +11,7 @@ samba_reads() { # FILE [yes]: yes: it is ours, so that what Samba would only ign
 
 SHARES=/etc/samba/orchestrate.conf MODULES=/etc/samba/orchestrate.modules.conf
 # `new_smb_conf` and `share_modules` read $conf.
-include_shares() { # SMB_CONF MOUNT...: a line at its end for each file of ours, the rest is the user's. MOUNTs: file systems that ctdb shares
+include_shares() { # SMB_CONF MOUNT...: a line at its end for each file of ours, the rest is the user's. MOUNTs: see modules.sh
 	local conf="$1"; shift
 	mkdir -p "${conf%/*}" && [ -e "$conf" ] || : >"$conf"
 	new_smb_conf "$@" && samba_reads "$conf.test" || {
@@ -28,41 +28,10 @@ include_shares() { # SMB_CONF MOUNT...: a line at its end for each file of ours,
 new_smb_conf() { # MOUNT...: into $conf.new; and into $conf.test, which reads the new list of modules before that one is in its place
 	cp -p "$conf" "$conf.new" && { cat "$conf" && included $SHARES "$conf"; } >"$conf.new" || return
 	if [ $# = 0 ] && [ ! -e $MODULES ]; then cp "$conf.new" "$conf.test"; return; fi # one from a time with ctdb is emptied
-	share_modules "$conf.new" "$@" >$MODULES.new && included $MODULES "$conf" >>"$conf.new" || return
+	{ [ $# = 0 ] || share_modules "$conf.new" "$@"; } >$MODULES.new && included $MODULES "$conf" >>"$conf.new" || return
 	{ grep -v "include = $MODULES" "$conf.new"; printf '\n[global]\n\tinclude = %s.new\n' $MODULES; } >"$conf.test"
 }
 included() { grep -q "^[[:space:]]*include = $1" "$2" || printf '\n[global]\n\tinclude = %s\n' "$1"; } # FILE SMB_CONF
-
-# SMB_CONF MOUNT...: on a file system that several smbd serve each share needs the module fileid, or they lock different files; and a
-# share's `vfs objects` is one list, the last one written. So each of these gets a list of its own: fileid, then what it has by smb.conf.
-share_modules() {
-	local plain shown
-	plain=$1.plain; shift
-	grep -v 'vfs objects = fileid$' $SHARES >$SHARES.plain
-	{ grep -v 'include = /etc/samba/orchestrate[.]' "$conf"; printf '\n[global]\n\tinclude = %s.plain\n' $SHARES; } >"$plain"
-	shown=$(testparm -s "$plain" 2>/dev/null)
-	case "$? $shown" in
-	[01]' '*'[global]'*) ;; # 1: it has complaints, too
-	*) # without the list two nodes may serve a share without fileid
-		{ printf 'testparm does not list the shares\n'; samba_reads "$plain"; } >&2
-		rm -f $SHARES.plain "$plain"
-		return 1 ;;
-	esac
-	printf '# written by orchestrate whenever it starts smbd: fileid before the modules that smb.conf gives to each share\n'
-	printf '%s\n' "$shown" | shares_below "$@" | while IFS='|' read -r share modules; do
-		case " $modules " in *" fileid "*) continue ;; esac
-		printf '\n[%s]\n\tvfs objects = fileid%s\n' "$share" "${modules:+ $modules}"
-		printf '%s\n' "$shown" | options_of_modules "$share"
-	done
-	rm -f $SHARES.plain "$plain"
-}
-options_of_modules() { # SHARE, of what `testparm -s` prints. Samba forgets a share's options with a colon when its section begins again
-	local line section=''
-	while IFS= read -r line; do
-		case $line in '['*']') section=$line; continue ;; esac
-		case ${line%%=*} in *:*) [ "$section" != "[$1]" ] || printf '%s\n' "$line" ;; esac
-	done
-}
 
 start_samba() { include_shares "$@" && start_smbd; } # SMB_CONF MOUNT...
 start_smbd() { end_unfit_smbd && service start "$(called_here smbd)" && await 20 running smbd && await 30 smbd_listens; }

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 
-from orchestrator.abilities.audit.events import MARK
-from orchestrator.abilities.audit.samba_lines import audit_global_lines
 from orchestrator.config import Config
 from orchestrator.file_server.ctdb.files import durable_handle_lines
 from orchestrator.file_server.domain.settings import domain_global_lines
+from orchestrator.file_server.flusher.samba_lines import flusher_global_lines
 from orchestrator.file_server.samba.rpc_daemon import rpc_daemon_files
+from orchestrator.file_server.samba.safeguard_lines import lacks_only_safeguards
 from orchestrator.file_server.samba.share_lines import PRIVATE_FOLDER_SCRIPT, guest_lines, share_lines
 from orchestrator.file_server.users.settings import identity_global_lines, restricting_section
 from orchestrator.layers.node_file import NodeFile
@@ -55,7 +55,7 @@ GLOBAL_LINES: tuple[Callable[[Config], Iterable[str]], ...] = (
     domain_global_lines,
     identity_global_lines,
     _lost_client_lines,
-    audit_global_lines,
+    flusher_global_lines,
 )
 """Each gives lines for [global], and none if cluster.toml does not ask for its subject."""
 
@@ -70,19 +70,12 @@ def render_samba_conf(config: Config) -> str:
     )
 
 
-def _without_audit_and_keepalive(text: str) -> str:
-    """Return the file as release 0.4 has written it."""
-    lines = r"\t(socket options = .*TCP_USER_TIMEOUT=\d+|include = \S+/(audit|ransomware)/\S+)\n"
-    ours = rf"(?m)^(\tvfs objects = .*)full_audit (.*\n)\tfull_audit:prefix = {MARK}\|.*\n(?:\tfull_audit:.*\n){{3}}"
-    return re.sub(ours, r"\1\2", re.sub(lines, "", text))
-
-
 def samba_files(config: Config, node: str) -> Iterator[NodeFile]:
     """The files of one node."""
     clustering = _clustering_on_node(config, node)
     if clustering != "none":
         text = render_samba_conf(config)
-        yield NodeFile(PLACES["SHARES_CONF"], text, earlier=(_without_audit_and_keepalive(text),))
+        yield NodeFile(PLACES["SHARES_CONF"], text, is_earlier=partial(lacks_only_safeguards, text))
         yield from rpc_daemon_files(config)
         if any(share.private for share in config.share.values()):
             script = read_scripts("file_server/samba/private_folder.sh")

@@ -14,7 +14,8 @@ from orchestrator.config import Config
 from orchestrator.config.share import EVERY_USER, HIDDEN_FOLDERS, SHARES_GROUP, ShareSection
 from orchestrator.config.share_access import admins_of
 from orchestrator.config.validate_shares import option_id
-from orchestrator.file_server.samba.vfs_modules import vfs_lines
+from orchestrator.file_server.flusher.samba_lines import has_flusher
+from orchestrator.file_server.samba.vfs_modules import MODULE_OPTIONS, vfs_lines
 from orchestrator.text.node_parts import PLACES
 
 PRIVATE_FOLDER_SCRIPT = PLACES["PRIVATE_FOLDER_PROGRAM"]
@@ -33,8 +34,7 @@ def share_lines(config: Config, share: ShareSection) -> Iterator[str]:
         yield from (f"force group = {SHARES_GROUP}", "create mask = 0660", "directory mask = 0770", "map archive = no")
     else:
         yield "read only = no"
-    if share.is_managed or config.samba.streams:
-        yield from vfs_lines(config, share, _take_option(options, "vfsobjects", "vfsobject").replace(",", " ").split())
+    yield from vfs_lines(config, share, _take_option(options, *MODULE_OPTIONS).replace(",", " ").split())
     if not share.folder_names and _hides_state(config):
         yield f"veto files = /{'/'.join(HIDDEN_FOLDERS)}/{_take_option(options, 'vetofiles').lstrip('/')}"
     yield from (f"{key} = {value}" for key, value in options.items())
@@ -54,7 +54,7 @@ def _has_guest_option(share: ShareSection) -> bool:
 
 
 def _hides_state(config: Config) -> bool:
-    return bool(config.service or config.file_server_layers(""))
+    return bool(config.service or config.file_server_layers("") or has_flusher(config))
 
 
 def _access_lines(share: ShareSection, admins: tuple[str, ...]) -> Iterator[str]:

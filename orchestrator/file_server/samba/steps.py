@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from orchestrator.file_server.samba.vfs_modules import mounts_with_added_modules
 from orchestrator.layers.layer_driver_types import Call, LayerStep
 
 
 def start_samba_argv(to: LayerStep) -> Call:
-    """Start smbd. With ctdb, the shares in these mounts get the module fileid."""
+    """Start smbd, once its shares have all their modules."""
     if to.config.samba.smb_conf in to.config.cluster.own_files:
         return ("start_smbd",)
-    shared = to.config.samba.clustering == "ctdb"
-    return "start_samba", to.config.samba.smb_conf, *(one.mount for one in to.config.filesystem.values() if shared)
+    return "start_samba", to.config.samba.smb_conf, *mounts_with_added_modules(to.config)

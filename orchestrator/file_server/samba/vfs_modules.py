@@ -6,11 +6,14 @@ from collections.abc import Callable, Iterator, Sequence
 
 from attrs import frozen
 
-from orchestrator.abilities.audit.samba_lines import audit_share_lines
 from orchestrator.abilities.versions.files import shadow_copy_lines
 from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
 from orchestrator.config.share_access import admins_of
+from orchestrator.config.validate_shares import option_id
+from orchestrator.file_server.flusher.samba_lines import report_lines, takes_modules
+
+MODULE_OPTIONS = frozenset(("vfsobjects", "vfsobject"))
 
 
 @frozen
@@ -36,30 +39,32 @@ def _streams(config: Config, share: ShareSection) -> VfsPart:
     return VfsPart(("fruit", "streams_xattr"), tuple(lines))
 
 
-def _audit(config: Config, share: ShareSection) -> VfsPart:
-    lines = audit_share_lines(config, share)
+def _reports(config: Config, share: ShareSection) -> VfsPart:
+    lines = report_lines(config, share)
     return VfsPart(("full_audit",), lines) if lines else VfsPart()
 
 
 def _previous_versions(config: Config, share: ShareSection) -> VfsPart:
-    lines = shadow_copy_lines(config, share)
+    lines = shadow_copy_lines(config, share) if share.is_managed else ()
     return VfsPart(("shadow_copy2",), lines) if lines else VfsPart()
 
 
-def _windows_rights(_config: Config, _share: ShareSection) -> VfsPart:
-    return VfsPart(("acl_xattr",))
+def _windows_rights(_config: Config, share: ShareSection) -> VfsPart:
+    return VfsPart(("acl_xattr",)) if share.is_managed else VfsPart()
 
 
-def _flush_at_close(_config: Config, share: ShareSection) -> VfsPart:
+def _flush_at_close(config: Config, share: ShareSection) -> VfsPart:
     """Return the module and options for a share with `sync`. syncops flushes a file at its close, with its size, its
-    times, and what the server has copied into it. Changes of names are left to the mount, because the syncops of Samba
-    4.22 flushes only a share's top folder."""
-    lines = ("strict sync = yes", "sync always = yes", "syncops:onmeta = no")
-    return VfsPart(("syncops",), lines) if share.sync else VfsPart()
+    times, and what the server has copied into it. Changes of names are left to the mount and the flusher, because the
+    syncops of Samba 4.22 flushes only a share's top folder."""
+    lines = ("strict sync = yes", "sync always = yes")
+    if not share.sync:
+        return VfsPart()
+    return VfsPart(("syncops",), (*lines, "syncops:onmeta = no")) if takes_modules(config) else VfsPart((), lines)
 
 
 PARTS: tuple[Callable[[Config, ShareSection], VfsPart], ...] = (
-    _audit,
+    _reports,
     _streams,
     _previous_versions,
     _windows_rights,
@@ -68,12 +73,27 @@ PARTS: tuple[Callable[[Config, ShareSection], VfsPart], ...] = (
 """In the order in which a request passes them. Each gives an empty part if cluster.toml does not ask for its subject."""
 
 
+def _has_own_list(config: Config, share: ShareSection) -> bool:
+    return (
+        share.is_managed or bool(config.samba.streams) or not MODULE_OPTIONS.isdisjoint(map(option_id, share.options))
+    )
+
+
+def mounts_with_added_modules(config: Config) -> list[str]:
+    """Return the GFS2 mounts whose shares get modules from modules.sh."""
+    lacking = (one for one in config.share.values() if not _has_own_list(config, one))
+    adds = config.samba.clustering == "ctdb" or any(make(config, one).modules for one in lacking for make in PARTS)
+    return [one.mount for one in config.filesystem.values() if adds]
+
+
 def vfs_lines(config: Config, share: ShareSection, own: Sequence[str]) -> Iterator[str]:
     """Yield the `vfs objects` line of a share, and the options of these modules. `own`: the modules of the share's
-    `options`, which come before ours. A share without lists gets only streams."""
-    parts = [make(config, share) for make in (PARTS if share.is_managed else (_streams,))]
-    own = [name for name in own if name not in _streams(config, share).modules]  # these two work only in our order
-    clustered = ["fileid"] if config.samba.clustering == "ctdb" else []
-    modules = dict.fromkeys((*clustered, *own, *(name for part in parts for name in part.modules)))
-    yield f"vfs objects = {' '.join(modules)}"
+    `options`, which come before ours. Without them, a share without lists or streams keeps the modules of smb.conf's
+    [global]."""
+    parts = [make(config, share) for make in PARTS]
+    if _has_own_list(config, share):
+        own = [name for name in own if name not in _streams(config, share).modules]  # these work only in our order
+        clustered = ["fileid"] if config.samba.clustering == "ctdb" else []
+        modules = dict.fromkeys((*clustered, *own, *(name for part in parts for name in part.modules)))
+        yield f"vfs objects = {' '.join(modules)}"
     yield from (line for part in parts for line in part.lines)

@@ -11,6 +11,7 @@ from orchestrator.config.share import SHARES_GID, SHARES_GROUP, ShareSection
 from orchestrator.config.share_access import admins_of, has_writers
 from orchestrator.config.validate_shares import option_id
 from orchestrator.file_server.samba.files import render_samba_conf
+from orchestrator.file_server.samba.vfs_modules import mounts_with_added_modules
 from orchestrator.layers.layer_driver_types import Call, Subject
 from orchestrator.layers.once_per_mount import once_per_mount_driver
 
@@ -23,8 +24,7 @@ def apply_shares_argv(config: Config, node: str, service: str) -> Call:
         for name, one in sorted(config.share.items(), key=lambda item: item[1].folder_names)
         for word in (name, config.mount_of(one), "/".join(one.folder_names), _care_of_folder(one))
     )
-    clustered = (one.mount for one in config.filesystem.values() if config.samba.clustering == "ctdb")
-    own = (version, SHARES_GROUP, str(SHARES_GID), config.samba.smb_conf, " ".join(clustered))
+    own = (version, SHARES_GROUP, str(SHARES_GID), config.samba.smb_conf, " ".join(mounts_with_added_modules(config)))
     admins = "".join(f"\n{name}|admin {who}\n" for name, one in config.share.items() for who in admins_of(config, one))
     prefix = *(() if service else _prefix_on_gfs2(config)), *(("with_admins", admins) if admins else ())
     return *prefix, "apply_shares", *own, *shares
@@ -61,5 +61,8 @@ def _needed_modules(config: Config, node: str) -> list[str]:
     return ["samba/vfs/acl_xattr.so"] if needed else []
 
 
-SCRIPTS = tuple(f"file_server/shares/{name}.sh" for name in ("group", "smb_conf", "folders", "act"))
+SCRIPTS = (
+    "file_server/samba/modules.sh",
+    *(f"file_server/shares/{name}.sh" for name in ("group", "smb_conf", "folders", "mount_option", "act")),
+)
 SUBJECT = Subject(layers={"shares": once_per_mount_driver(apply_shares_argv, *SCRIPTS)}, programs=_needed_modules)

@@ -1,6 +1,6 @@
 # Makes the folders of the shares, and tells a running smbd what has changed. After group.sh and folders.sh.
 
-# VERSION GROUP GID SMB_CONF CTDB-MOUNTS [NAME MOUNT PATH writable|make|private|leave]...: VERSION stands for Samba's settings, so that the call changes with them.
+# VERSION GROUP GID SMB_CONF MOUNTS-FOR-MODULES [NAME MOUNT PATH writable|make|private|leave]...: VERSION stands for Samba's settings, so that the call changes with them.
 # A folder that cannot be made holds back neither the others nor a withdrawn right.
 # The functions below read $shares_gid and $shares_now.
 apply_shares() {
@@ -39,17 +39,6 @@ is_for_root_alone() { # the current folder and all in it, as far as that can be 
 	local entry
 	case $(stat -c %u:%g:%a .) in 0:*[0145][0145]) ;; *) return 1 ;; esac
 	entry=$(timeout -k 1 2 find . \( -name .orchestrate -o -name .ctdb \) -prune -o ! -type l \( ! -uid 0 -o -perm /022 \) -print -quit) && [ -z "$entry" ]
-}
-
-with_mount_option() { # MOUNT OPTION FUNCTION ARGUMENT...: for a GFS2 that was mounted with other settings
-	local what where how remount_failed=''
-	while read -r what where _ how _; do
-		[ "$where" = "$1" ] || continue
-		case ,$how, in *,sync,*) ;; *) [ "$2" != async ] || break ;; esac # the kernel does not list `async`
-		case ,$how, in *",$2,"*) ;; *) mount -o "remount,$how,$2" "$what" "$1" </dev/null || remount_failed=yes; break ;; esac
-	done </proc/mounts
-	shift 2
-	"$@" && [ -z "${remount_failed:-}" ]
 }
 
 reload_shares() { # a client keeps its connection, unless its share is gone, lies elsewhere, or gives it other rights

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from orchestrator.config import Config
 from orchestrator.file_server.discovery.announcer import announcer_findings, install_announcers
+from orchestrator.file_server.flusher.install import install_flushers
 from orchestrator.file_server.shares.large_attributes import small_attribute_findings
 from orchestrator.file_server.shares.newer_defaults import newer_default_findings
 from orchestrator.file_server.shares.time_machine import time_machine_findings
@@ -28,11 +29,12 @@ async def share_findings(config: Config, transport: Transport, facts: ClusterFac
 
 
 async def finish_shares(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Mend the top folders of the shares and install the announcers, at the end of `up`. Returns the problems to show
-    to the user."""
+    """Mend the top folders of the shares and install the flushers and the announcers, at the end of `up`. Returns the
+    problems to show to the user."""
     node = _node_with_folders(facts)
     tops = await tend_top_folders(config, transport, node, mends=True) if node else []
-    return [*tops, *await install_announcers(config, transport, facts)]
+    flushers = await install_flushers(config, transport, facts)
+    return [*tops, *flushers, *await install_announcers(config, transport, facts)]
 
 
 def _node_with_folders(facts: ClusterFacts) -> str:

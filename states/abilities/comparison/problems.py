@@ -29,7 +29,8 @@ def comparison_problems(pair: Comparison) -> Iterator[Problem]:
 
 
 def early_confirmation_problems(pair: Comparison, managed: frozenset[str]) -> Iterator[Problem]:
-    """Shares and exports that confirm a write while it is only in memory. `managed`: shares that have `sync`."""
+    """Shares and exports that confirm a write while it is only in memory. `managed`: shares whose key `sync`
+    decides that."""
     harm = "confirms writes that a take-over can still lose, without an error at the client"
     for name, settings in (item for one in pair.both for item in one.shares().items()):
         if name not in managed and pair.is_on_mounts(settings.get("path", "")) and (lacking := _lacks(settings)):

@@ -15,6 +15,7 @@ FASTER_DISKS = "SSDs with power-loss protection, or a RAID controller with a bat
 NAMES_LATER = (
     "`sync_names = false` in [samba] is faster, at a small risk: orchestrate explain 'speed instead of safety'"
 )
+WHY_SYNC = "To see why the mount needs that option: orchestrate check"
 
 
 class Limit(StrEnum):
@@ -71,7 +72,7 @@ def judge(load: Load, *, is_mounted_sync: bool, shares_need_sync: bool) -> Verdi
     found = _busiest_part(load)
     if not is_mounted_sync or found.limit not in (Limit.DISKS, Limit.LINK):
         return found
-    remedy = NAMES_LATER if shares_need_sync else "Without `sync` in the mount's options, it is faster and less safe."
+    remedy = WHY_SYNC if shares_need_sync else "Without `sync` in the mount's options, it is faster and less safe."
     return Verdict(Limit.SETTINGS, f"the mount option `sync` flushes each step of a write, and {found.seen}", remedy)
 
 

@@ -8,7 +8,10 @@ import shlex
 import pytest
 
 from fixtures.sim.layers.service.serving import file_server_config
+from fixtures.sim.layers.stage import stack_config
 from orchestrator.config.share import ShareSection as Share
+from orchestrator.file_server.flusher.on_node.shares import unreported_shares
+from orchestrator.file_server.samba.files import render_samba_conf
 from orchestrator.file_server.shares.unknown_names import ASK, calls_for_names, parse_unknown_names
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
 from tests.layers.shares.samba_support import SCRIPT, Samba
@@ -18,6 +21,7 @@ pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
 
 DENIED = {"ACCESS_DENIED"}
 TREE = "find {} -printf '%p %U %G %m\\n' | sort"
+MODULE_SCRIPTS = ("file_server/samba/act.sh", "file_server/samba/modules.sh")
 
 
 @pytest.fixture(scope="module")
@@ -236,14 +240,31 @@ def test_shares_that_have_opened_are_tried_again_only_after_a_change(samba):
 def test_a_share_whose_section_we_begin_again_keeps_the_options_of_its_modules(samba):
     own = "[own]\npath = /srv/files\nvfs objects = recycle\nrecycle:repository = bin = 1\n[next]\nrecycle:touch = yes\n"
     samba.node.write("/root/own.conf", own)
+    samba.node.write("/root/ctdb.conf", "; clustering = yes\n")
     hiding = (
         'server_folder=/srv/files/.orchestrate; owners_smb_conf() { cat $conf; }; with_smb_conf() { "$@" -s $conf; }'
     )
-    functions = f"{SCRIPT}\n{read_scripts('file_server/samba/act.sh', 'file_server/users/hiding.sh')}\n{hiding}"
+    functions = f"{SCRIPT}\n{read_scripts(*MODULE_SCRIPTS, 'file_server/users/hiding.sh')}\n{hiding}"
     samba.serve(team=Share())
     for call in ("share_modules /root/own.conf /srv/files", "hiding_sections"):
-        added = samba.node.run("sh", stdin=f"{functions}\nconf=/root/own.conf; {call}", check=True).stdout
+        added = samba.node.run(
+            "sh", stdin=f"{functions}\nconf=/root/own.conf SHARES=/root/ctdb.conf; {call}", check=True
+        ).stdout
         assert "[own]" in added
         samba.node.write("/root/both.conf", own + added)
         shown = samba.sh("testparm -s --section-name=own /root/both.conf")
         assert re.findall(r"recycle:.*", shown) == ["recycle:repository = bin = 1"]
+
+
+def test_a_share_with_only_a_path_keeps_the_modules_of_smb_conf_and_gets_ours(samba):
+    ours = render_samba_conf(stack_config())
+    samba.node.write("/root/ours.conf", ours)
+    samba.node.write("/root/own.conf", "[global]\nvfs objects = recycle\n")
+    functions = f"{SCRIPT}\n{read_scripts(*MODULE_SCRIPTS)}\nSHARES=/root/ours.conf conf=/root/own.conf"
+    added = samba.node.run("sh", stdin=f"{functions}; share_modules $conf /opt", check=True).stdout
+    printed = {}
+    for name, text in (("without", ""), ("with", added)):
+        samba.node.write("/root/both.conf", f"[global]\nvfs objects = recycle\n{ours}\n{text}")
+        printed[name] = samba.sh("testparm -s /root/both.conf")
+    assert "\tvfs objects = full_audit recycle syncops\n" in printed["with"]
+    assert [len(list(unreported_shares(text, "/opt", []))) for text in printed.values()] == [1, 0]

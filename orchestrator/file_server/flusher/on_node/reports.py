@@ -1,0 +1,81 @@
+"""Reads the lines of Samba's module full_audit, and decides which of them wait for a flush. Pure."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+MARK = "orchestrate"
+UNFLUSHED = "[unflushed] "
+"""Stands before the mark for a share whose changes need no flush."""
+UNPROVEN = "?"
+"""Stands before a user's name that the client has only claimed. With `force user`, Samba has no other."""
+AUDITED_OPERATIONS = ("create_file", "renameat", "unlinkat")
+NAME_OPERATIONS = (*AUDITED_OPERATIONS, "linkat", "symlinkat")
+INODE_OPERATIONS = ("fset_nt_acl", "fntimes", "fsetxattr", "fremovexattr")
+OPERATIONS = (*NAME_OPERATIONS, *INODE_OPERATIONS)
+"""Samba has these names from 4.15 on. A new folder is reported by create_file, too."""
+LINE = re.compile(
+    rf"(?P<unflushed>{re.escape(UNFLUSHED)})?{MARK}\|\d+\|[^|]*\|[^|]+\|[^|]*\|(?P<operation>\w+)\|ok\|"
+    r"(?:0x(?P<access>[0-9a-f]+)\|\w+\|(?P<disposition>\w+)\|)?(?P<rest>.*)"
+)
+AFTER_PATH = {"fset_nt_acl": r" \[\]", "fntimes": r"(\|[^|]*){4}", "fsetxattr": r"\|[^|]*", "fremovexattr": r"\|[^|]*"}
+FOLLOWED_ATTRIBUTES = ("|security.NTACL", "|user.DOSATTRIB")
+"""If a client has set one of these, a line of fset_nt_acl or fntimes follows."""
+NEW_FOLDER = "/.::TMPNAME:"
+"""Samba prepares a folder under such a name, and then renames it."""
+RIGHT_TO_SET_ACL = 0x40000 | 0x80000 | 0x01000000 | 0x02000000 | 0x10000000
+"""WRITE_DAC, WRITE_OWNER, ACCESS_SYSTEM_SECURITY, MAXIMUM_ALLOWED and GENERIC_ALL of [MS-SMB2] 2.2.13.1."""
+RIGHT_TO_WRITE = 0x2 | 0x4 | 0x10000000 | 0x40000000
+"""FILE_WRITE_DATA, FILE_APPEND_DATA, GENERIC_ALL and GENERIC_WRITE. Samba flushes such a file at its close."""
+
+
+class Report(NamedTuple):
+    """`rest`: the path, and what Samba has written after it. `access`, `disposition`: of create_file."""
+
+    operation: str
+    rest: str
+    is_flushed: bool = True
+    access: int = 0
+    disposition: str = ""
+
+    @property
+    def path(self) -> str:
+        """Of create_file, or an operation on an inode. Empty if Samba has broken the line within a name."""
+        found = re.fullmatch(f"(.*){AFTER_PATH.get(self.operation, '')}", self.rest)
+        return found[1] if found else ""
+
+    @property
+    def only_opens(self) -> bool:
+        """Whether this is an open that has neither made nor emptied a file."""
+        return self.disposition == "open"
+
+
+def parse_report(text: str) -> Report | None:
+    """Return the report in one write to Samba's log. A name with a line break takes several writes, and the first one
+    stands for all."""
+    found = LINE.search(text)
+    if found is None:
+        return None
+    access, disposition = int(found["access"] or "0", 16), found["disposition"] or ""
+    return Report(found["operation"], found["rest"], not found["unflushed"], access, disposition)
+
+
+def needs_flush(report: Report, *, has_dirsync: bool) -> bool:
+    """Whether the client would otherwise be told of a change that is not on the disks."""
+    if not report.is_flushed or report.only_opens:
+        return False
+    if report.operation in NAME_OPERATIONS:
+        return not has_dirsync
+    if report.operation == "fset_nt_acl":
+        return NEW_FOLDER not in report.rest
+    return not report.rest.endswith(FOLLOWED_ATTRIBUTES)
+
+
+def completes(flushed: Report, report: Report) -> bool:
+    """Whether `report` is the create_file of a new file or folder whose last step was just flushed."""
+    if report.operation != "create_file":
+        return False
+    if flushed.operation == "renameat":
+        return NEW_FOLDER in flushed.rest and flushed.rest.endswith(f"|{report.rest}")
+    return flushed.operation == "fset_nt_acl" and flushed.path == report.rest

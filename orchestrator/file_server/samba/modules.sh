@@ -1,0 +1,37 @@
+# Adds our modules to the shares of a GFS2. After act.sh.
+
+# SMB_CONF MOUNT...: under ctdb, each share in these mounts needs the module fileid, or the nodes lock different files. A share of ours also
+# needs the modules whose options it has. But `vfs objects` is one list, the last one written. So each share that lacks a module gets a list
+# of its own, with all that it has by smb.conf.
+share_modules() {
+	local plain shown options wanted
+	plain=$1.plain; shift
+	grep -v 'vfs objects = fileid$' $SHARES >$SHARES.plain
+	{ grep -v 'include = /etc/samba/orchestrate[.]' "$conf"; printf '\n[global]\n\tinclude = %s.plain\n' $SHARES; } >"$plain"
+	shown=$(testparm -s "$plain" 2>/dev/null)
+	case "$? $shown" in
+	[01]' '*'[global]'*) ;; # 1: it has complaints, too
+	*) # without the list two nodes may serve a share without fileid
+		{ printf 'testparm does not list the shares\n'; samba_reads "$plain"; } >&2
+		rm -f $SHARES.plain "$plain"
+		return 1 ;;
+	esac
+	printf '# written by orchestrate whenever it starts smbd: our modules around those that smb.conf gives to each share\n'
+	printf '%s\n' "$shown" | shares_below "$@" | while IFS='|' read -r share modules; do
+		options=$(printf '%s\n' "$shown" | options_of_modules "$share") wanted=$modules
+		case $options in *'full_audit:prefix = '*'orchestrate|'*) has_module "$wanted" full_audit || wanted="full_audit $wanted" ;; esac
+		case $options in *'syncops:onmeta = no'*) has_module "$wanted" syncops || wanted="${wanted% } syncops" ;; esac
+		has_module "$wanted" fileid || ! grep -q 'clustering = yes$' $SHARES || wanted="fileid $wanted"
+		[ "$wanted" = "$modules" ] || printf '\n[%s]\n\tvfs objects = %s\n%s' "$share" "${wanted% }" "${options:+$options
+}"
+	done
+	rm -f $SHARES.plain "$plain"
+}
+has_module() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac; } # LIST NAME
+options_of_modules() { # SHARE, of what `testparm -s` prints. Samba forgets a share's options with a colon when its section begins again
+	local line section=''
+	while IFS= read -r line; do
+		case $line in '['*']') section=$line; continue ;; esac
+		case ${line%%=*} in *:*) [ "$section" != "[$1]" ] || printf '%s\n' "$line" ;; esac
+	done
+}

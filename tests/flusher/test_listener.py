@@ -1,0 +1,44 @@
+"""How many flushes the requests of real clients take, and that no smbd goes on before its flush."""
+
+import threading
+from unittest import mock
+
+import pytest
+
+from orchestrator.file_server.flusher.on_node.flushing import MountFlusher
+from orchestrator.file_server.flusher.on_node.listener import ReportListener
+
+TIMES = "|".join(["Thu Jan  1 00:00:01 1970 UTC"] * 4)
+NEW_FILE = ["fsetxattr|ok|{file}|user.DOSATTRIB", "fsetxattr|ok|{file}|security.NTACL", "fset_nt_acl|ok|{file} []"]
+SET_TIMES = f"fntimes|ok|{{file}}|{TIMES}"
+
+
+@pytest.mark.parametrize(
+    ("lines", "flushed_at"),
+    [
+        ([*NEW_FILE, "create_file|ok|0x17019f|file|create|{file}", SET_TIMES, SET_TIMES, SET_TIMES], [2]),
+        (["create_file|ok|0x12019f|file|create|{file}"], [0]),
+        (["create_file|ok|0x12019f|file|open_if|{file}"], []),
+        (["create_file|ok|0x12019f|file|open_if|{top}/empty"], [0]),
+        (["create_file|ok|0x100|file|open|{file}", SET_TIMES], [1]),
+        (["create_file|ok|0x40000000|file|open|{top}", f"fntimes|ok|{{top}}|{TIMES}"], [1]),
+        (["create_file|ok|0x40000|file|open|{file}", *NEW_FILE[1:]], [2]),
+        (["renameat|ok|{file}|{top}/b", "unlinkat|ok|{top}/b"], [0, 1]),
+        (["symlinkat|ok|../elsewhere|{top}/link"], [0]),
+        (["unlinkat|ok|{top}2/on another file system"], []),
+    ],
+    ids=range(10),
+)
+def test_only_these_lines_wait_for_the_journal(tmp_path, lines, flushed_at):
+    (tmp_path / "file").write_text("contents")
+    (tmp_path / "empty").touch()
+    released, flushes = threading.Semaphore(0), []
+    journal, keeper = mock.Mock(), mock.Mock(**{"settings.audits": False})
+    listener = ReportListener(keeper, [flusher := MountFlusher(str(tmp_path), journal)])
+    threading.Thread(target=flusher.run, daemon=True).start()
+    for number, line in enumerate(lines):
+        journal.flush.side_effect = lambda number=number: released.acquire(blocking=False) or flushes.append(number)
+        text = f"  orchestrate|7|anna|10.0.0.7|pc|{line.format(top=tmp_path, file=tmp_path / 'file')}\n"
+        listener.written(7, text.encode(), released.release)
+        assert released.acquire(timeout=60)
+    assert flushes == flushed_at
