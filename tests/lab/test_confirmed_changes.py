@@ -1,11 +1,10 @@
-"""A power cut right after Samba has confirmed a change, on ext4, XFS and GFS2.
+"""A power cut right after Samba or the NFS server has confirmed a change in a subfolder, on GFS2, ext4 and XFS.
 
 Each change has a file system of its own, because a later flush would save it, too. Timers that flush are held back.
 """
 
 from __future__ import annotations
 
-import shlex
 from itertools import product
 
 import pytest
@@ -17,57 +16,50 @@ from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.sim.layers.stage import stack_config
 from orchestrator.config.mount_options import mount_options
 from orchestrator.config.share import ShareSection
-from tests.lab.cluster import DISK, N1, booted
+from tests.lab.cluster import N1, booted
+from tests.lab.flusher_support import LabNode, install_flusher, wait_until_fast
 from tests.layers.shares.samba_support import Samba
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(7200)]
 
+SPEC = LabSpec(nodes=1, flavour="office", packages=GFS2_PACKAGES, disk=16384, memory=2000)
+ON_QEMU = LabSpec(nodes=1, flavour="office", packages=GFS2_PACKAGES, disk=16384, qemu=True, processors=1, pace=1)
 KINDS = {
+    "gfs2": ("64M", "mkfs.gfs2 -q -O -p lock_nolock -J 8", "commit=3000,statfs_quantum=3000,quota_quantum=3000"),
     "ext4": ("64M", "mkfs.ext4 -q -b 4096 -E lazy_itable_init=0", "commit=3000"),
     "xfs": ("300M", "mkfs.xfs -q", "nouuid"),
-    "gfs2": ("64M", "mkfs.gfs2 -q -O -p lock_nolock -J 8", "commit=3000,statfs_quantum=3000,quota_quantum=3000"),
 }
-SHARES = {
-    "safe": ShareSection(write=["anna"]),
-    "fast": ShareSection(write=["anna"], sync=False),
-    "syncalways": ShareSection(write=["anna"], sync=False, options={"sync always": "yes"}),
-    "strict": ShareSection(write=["anna"]),
-    "contents": ShareSection(write=["anna"]),
-    "timer": ShareSection(write=["anna"]),
-}
+SAFE = ShareSection(write=["anna"])
+SHARES = {"safe": SAFE, "control": SAFE, "fast": evolve(SAFE, sync=False), "contents": SAFE, "timer": SAFE}
+"""The flusher knows the mounts of "safe" and of NFS. Those of "control" have the same options, but it does not flush them."""
+NFS_VERSIONS = {"nfs3": "3,nolock", "nfs4": "4.2"}
 NAMES_LATER = ("contents", "timer")
 """Both have `sync_names = false`. Only the second one keeps its timer, and gets the time that the manual names."""
 TIMER_SECONDS = 2
-STRICT_OPTIONS = {"ext4": "sync", "xfs": "wsync", "gfs2": "defaults"}
-"""What an owner adds to the mount, so that an ACL is safe at once."""
-SET_ACL = "smbcacls //127.0.0.1/$share $folder/old -U anna%word --set ACL:anna:ALLOWED/0/FULL"
+POSIX_ACL = "02000000 01000600ffffffff 0200040001000000 04000400ffffffff 10000400ffffffff 20000000ffffffff"
+"""user::rw-, user:1:r--, group::r--, mask::r--, other::---"""
+SET_POSIX_ACL = (
+    f'''python3 -c "import os; os.setxattr('old', 'system.posix_acl_access', bytes.fromhex('{POSIX_ACL}'))"'''
+)
+SET_ACL = (
+    f"case $share in nfs3) {SET_POSIX_ACL} ;; nfs4) chmod o= old ;; "
+    "*) smbcacls //127.0.0.1/$share $folder/old -U anna%word --set ACL:anna:ALLOWED/0/FULL ;; esac"
+)
+WRITE = "case $share in nfs*) echo more >>old ;; *) { echo more >&3 && setsid -f sleep 3000 >/dev/null 2>&1; } 3>>old ;; esac"
 CHANGES = {  # what the client does, and what is true afterwards. `sleep` keeps the file open
-    "write": ("{ echo more >&3 && setsid -f sleep 3000 >/dev/null 2>&1; } 3>>old", "grep -q more old"),
+    "write": (WRITE, "grep -q more old"),
     "create": ("{ setsid -f sleep 3000 >/dev/null 2>&1; } 3>new", "test -e new"),
+    "mkdir": ("mkdir new", "test -d new"),
     "copy": ("cp old new", "cmp -s old new"),
+    "truncate": ("truncate -s 2 old", "test $(stat -c %s old) = 2"),
     "rename": ("mv old new", "test -e new -a ! -e old"),
     "delete": ("rm old", "test ! -e old"),
     "acl": (SET_ACL, "test -z $(find old -perm -o=r)"),
+    "time": ("touch -c -d @1500000000 old", "test $(stat -c %Y old) = 1500000000"),
 }
-CASES = [case for case in product(SHARES, KINDS, CHANGES) if not (case[0] in NAMES_LATER and case[1] == "xfs")]
-MOUNT_IMAGES = f"modprobe -a loop xfs gfs2 cifs; mount {DISK} /media"
+NAMES = {"create", "mkdir", "rename", "delete"}
+MOUNT_IMAGES = "modprobe -a loop xfs gfs2 cifs; mount -L images /media"
 NO_TIMERS = "sysctl -q vm.dirty_writeback_centisecs=0 fs.xfs.xfssyncd_centisecs=300000"
-LOADS = {
-    "20 small files": "; ".join(f"put /etc/hosts {number}" for number in range(20)),
-    "16 MiB": "put /run/large large",
-}
-
-
-class LabNode:
-    """What `Samba` needs of a container."""
-
-    name = N1
-
-    def __init__(self, lab):
-        self.lab = lab
-
-    def run(self, script, *words, stdin="", check=False):
-        return self.lab.run(N1, shlex.join(("sh", "-c", script, "sh", *words)), stdin=stdin, check=check, timeout=900)
 
 
 def place(share, kind, change):
@@ -75,70 +67,89 @@ def place(share, kind, change):
 
 
 def mount(share, kind, change):
+    section = SHARES.get(share, SAFE)
     if kind == "gfs2":
-        config, name = evolve(stack_config(), share={share: evolve(SHARES[share], filesystem="opt")}), "opt"
+        config, name = evolve(stack_config(), share={share: evolve(section, filesystem="opt")}), "opt"
     else:
-        config, name = file_server_config(one=SHARES[share]), "files"
+        config, name = file_server_config(one=section), "files"
     options = mount_options(evolve(config, samba=evolve(config.samba, sync_names=share not in NAMES_LATER)), name)
-    options += f",{KINDS[kind][2]}" * (share != "timer")
-    options += f",{STRICT_OPTIONS[kind]}" * (share == "strict")
+    options += f",{KINDS[kind][2]}" * (share != "timer") + ",async" * ((share, kind) == ("control", "gfs2"))
     at = place(share, kind, change)
     return f"mount --mkdir -t {kind} -o loop,{options} /media/{at} /srv/files/{at}"
 
 
-def make_file_systems():
-    yield f"mkfs.ext4 -q {DISK}; {MOUNT_IMAGES}; cd /media; mkdir {' '.join(SHARES)}; {NO_TIMERS}"
+def make_file_systems(disk, cases):
+    yield f"mkfs.ext4 -q -L images {disk}; udevadm settle; {MOUNT_IMAGES}; {NO_TIMERS}"
+    yield f"cd /media; mkdir {' '.join((*SHARES, *NFS_VERSIONS))}"
     for kind, (size, mkfs, _) in KINDS.items():
         yield f"truncate -s {size} {kind}; {mkfs} ./{kind}; mount -o loop {kind} /mnt; mkdir /mnt/folder"
-        yield f"echo text >/mnt/folder/old; chown -R anna /mnt/folder; umount /mnt; fallocate -d {kind}"
-    yield from (f"cp {case[1]} {place(*case)}; {mount(*case)}" for case in CASES)
+        yield f"seq 3000 >/mnt/folder/old; chown -R anna /mnt/folder; umount /mnt; fallocate -d {kind}"
+    yield from (f"cp {case[1]} {place(*case)}; {mount(*case)}" for case in cases)
 
 
-def count_flushes():
-    yield "head -c 16M /dev/urandom >/run/large; flushes() { awk '{print $16}' /sys/block/${loop#/dev/}/stat; }"
-    for share, kind in dict.fromkeys(case[:2] for case in CASES):
-        yield f"loop=$(findmnt -no SOURCE /srv/files/{place(share, kind, 'copy')})"
-        for load, commands in LOADS.items():
-            yield f"before=$(flushes); smbclient //127.0.0.1/{share} -t 200 -U anna%word -D {kind}-copy/folder -c '{commands}'"
-            yield f"echo {share} {kind} {load}: $(($(flushes) - before)) flushes"
-
-
-def make_changes():
+def mount_clients(cases):
     options = "user=anna,password=word,cache=none,nolease,noserverino"
-    yield from (f"mount --mkdir -t cifs -o {options} //127.0.0.1/{share} /mnt/{share}" for share in SHARES)
+    for share in {case[0] for case in cases} - set(NFS_VERSIONS):
+        yield f"mount --mkdir -t cifs -o {options} //127.0.0.1/{share} /mnt/{share}"
+    yield "systemctl start nfs-server"
+    for number, case in enumerate(cases, 1):
+        if version := NFS_VERSIONS.get(case[0]):
+            source = f"127.0.0.1:/srv/files/{place(*case)}"
+            yield f"exportfs -o rw,no_root_squash,fsid={number} {source}"
+            yield f"mount --mkdir -t nfs -o vers={version} {source} /mnt/{place(*case)}"
+
+
+def make_changes(cases):
     yield "sync"
-    for share, kind, change in CASES:
+    for share, kind, change in cases:
         yield f"share={share} folder={kind}-{change}/folder; cd /mnt/$share/$folder; {CHANGES[change][0]}"
 
 
-def list_lost_changes():
-    return (f"cd /srv/files/{place(*case)}/folder; {CHANGES[case[2]][1]} || echo {place(*case)}" for case in CASES)
+def list_lost_changes(cases):
+    return (f"cd /srv/files/{place(*case)}/folder; {CHANGES[case[2]][1]} || echo {place(*case)}" for case in cases)
+
+
+def lost_at_power_cut(lab, disk, cases):
+    samba = Samba(LabNode(lab))
+
+    def run(*lines):
+        return samba.sh("\n".join(("set -e", *lines)))
+
+    run("mkdir -p /srv/files; systemctl start smbd")
+    samba.add_user("anna")
+    samba.serve(**SHARES)
+    run(*make_file_systems(disk, cases))
+    known = [(case[1], f"/srv/files/{place(*case)}") for case in cases if case[0] in ("safe", *NFS_VERSIONS)]
+    on_gfs2 = [path for kind, path in known if kind == "gfs2"]
+    install_flusher(samba, SHARES, gfs2_mounts=on_gfs2, dirsync_mounts=[path for kind, path in known if kind != "gfs2"])
+    wait_until_fast(samba, on_gfs2, 600)
+    assert not run(*mount_clients(cases), *make_changes(cases), f"sleep {TIMER_SECONDS}", *list_lost_changes(cases))
+    lab.power_off(N1)
+    lab.power_on(N1)
+    lost = run(MOUNT_IMAGES, *(mount(*case) for case in cases), *list_lost_changes(cases)).split()
+    print("lost:", *lost)
+    return {tuple(one.replace("/", "-").split("-")) for one in lost}
+
+
+def assert_only_the_control_loses(lost, kinds):
+    unflushed_by_linux = set(product(["nfs3"], kinds, ["acl"]))  # nfsd3_proc_setacl in fs/nfsd/nfs3acl.c
+    assert {case for case in lost if case[0] in ("safe", *NFS_VERSIONS)} <= unflushed_by_linux
+    assert {("control", "gfs2", change) for change in NAMES} | {("control", kind, "acl") for kind in kinds} <= lost
 
 
 def test_a_power_cut_loses_nothing_that_a_safe_share_has_confirmed(tmp_path):
-    with booted(tmp_path / "lab", LabSpec(nodes=1, flavour="office", packages=GFS2_PACKAGES, disk=8192)) as lab:
-        samba = Samba(LabNode(lab))
+    every = product((*SHARES, *NFS_VERSIONS), KINDS, CHANGES)
+    cases = [case for case in every if not (case[0] in NAMES_LATER and case[1] == "xfs")]
+    with booted(tmp_path / "lab", SPEC) as lab:
+        lost = lost_at_power_cut(lab, SPEC.devices()[0], cases)
+    assert_only_the_control_loses(lost, KINDS)
+    assert set(product(["fast"], KINDS, CHANGES)) <= lost
+    assert not {case for case in lost if case[0] == "timer"}
+    assert NAMES <= {case[2] for case in lost if case[0] == "contents"} <= {*NAMES, "acl", "time"}
 
-        def run(*lines):
-            return samba.sh("\n".join(("set -e", *lines)))
 
-        run("mkdir -p /srv/files; systemctl start smbd")
-        samba.add_user("anna")
-        samba.serve(**SHARES)
-        run(*make_file_systems())
-        assert not run(*make_changes(), f"sleep {TIMER_SECONDS}", *list_lost_changes())
-        lab.power_off(N1)
-        lab.power_on(N1)
-        lost = run(MOUNT_IMAGES, *(mount(*case) for case in CASES), *list_lost_changes()).split()
-        print(run("systemctl start smbd", NO_TIMERS, *count_flushes()))
-    print("lost:", *lost)
-    assert {one for one in lost if one.startswith(("safe/", "strict/"))} == {"safe/ext4-acl", "safe/xfs-acl"}
-    assert {place("fast", kind, change) for kind in KINDS for change in CHANGES} <= set(lost)
-    assert not [one for one in lost if one.startswith("timer/")]
-    assert {one.partition("-")[2] for one in lost if one.startswith("contents/")} == {
-        "create",
-        "rename",
-        "delete",
-        "acl",
-    }
-    assert not {place("syncalways", kind, "write") for kind in KINDS} & set(lost)
+def test_the_same_holds_on_disks_that_lose_their_cache(tmp_path):
+    kinds = ("gfs2", "ext4")
+    with booted(tmp_path / "lab", ON_QEMU) as lab:
+        lost = lost_at_power_cut(lab, ON_QEMU.devices()[0], list(product(("safe", "control", "nfs4"), kinds, CHANGES)))
+    assert_only_the_control_loses(lost, kinds)

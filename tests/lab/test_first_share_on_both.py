@@ -18,7 +18,7 @@ def test_init_up_and_user_add_make_a_share_that_outlasts_a_power_cut(tmp_path):
         try:
             type_first_steps(pair, [step.replace("owner@", "root@").replace("$ sudo ", "$ ") for step in PAGE])
             until(lambda: is_spread(pair), "each node has an address")
-            assert_few_flushes(pair, per_small_file=80, per_mib=120)
+            assert_few_flushes(pair, per_small_file=25, per_mib=5)
             cut_the_power_of_a_writing_clients_node(pair)
         finally:
             keep_logs(pair)
