@@ -1,36 +1,52 @@
 """An office's working day on a pair as `init` makes it, beside one Samba on the same kind of disk.
 
-    python -m tests.bench.working_day [--layout both-serve] [--disk-kind ssd]
+    python -m tests.bench.working_day [--layout both-serve] [--disk-kind ssd] [--no-pacemaker]
 
-The one Samba runs on the first node, on a second disk. Each column of the pair begins with a new version.
+The one Samba runs on a node, on a second disk. Each column of the pair begins with a new version. Afterwards, a lab of
+its own has a pair that is made by hand under Pacemaker: with `sync` or `dirsync`, and without versions.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from itertools import pairwise
 from pathlib import Path
 
 import click
 from attrs import evolve, frozen
 
+from fixtures.clients import crowd
 from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT, DISK_KINDS
 from tests.bench import debian_packages
 from tests.bench.folder import bench_folder
 from tests.bench.progress import Progress, table
+from tests.bench.rounds import PACEMAKER
+from tests.bench.shares_pairs import HandMadeGfs2, HandMadePair
 from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, Cluster, booted
+from tests.lab.office import until
 from tests.lab.tutorial_support import held_addresses
 from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, Cost, Server
 
 SPEC = LabSpec(flavour="full", memory=2000, disk=3300, disks=2, client=True)
-LAYOUT_SECONDS = 850
+LAYOUT_SECONDS, GOAL_TO_PACEMAKER = 900, 2.0
 LARGE_MIB, SMALL_FILES, SAVES, LISTED_FILES = 96, 40, 10, 12_000
 USERS, USERS_SECONDS = 20, 25
 DEFAULTS, FLUSHING, PAIR = "one Samba", "with sync always", "the pair"
+BY_HAND = {BOTH_SERVE: HandMadeGfs2, ONE_SERVES: HandMadePair}
 FORGET_FILE = "dd if={} iflag=nocache count=0"
+EXPORT = '[export.export]\npath = "export"\nwrite = ["10.99.0.0/24"]\n'
+WRITE_FILES = """
+import os, pathlib, sys, time
+folder, contents = pathlib.Path(sys.argv[1]), os.urandom(int(sys.argv[2]) << 10)
+folder.mkdir(), (folder / "ends-the-grace-period").touch()
+began = time.monotonic()
+for number in range(int(sys.argv[3])):
+    (folder / str(number)).write_bytes(contents)
+print(time.monotonic() - began)
+"""
 MAKE_TREE = f"""
 import os, sys
 for number in range({LISTED_FILES}):
@@ -99,6 +115,33 @@ class Desk:
         name = day.local_file(self.pair, 4)
         return Result(SMALL_FILES, self.type(*(f"put {name} {number}" for number in range(SMALL_FILES))))
 
+    def copy_large_file(self) -> Result:
+        return Result(LARGE_MIB, self._copy_as_explorer(LARGE_MIB << 10, ["copied"]))
+
+    def copy_small_files(self) -> Result:
+        return Result(SMALL_FILES, self._copy_as_explorer(4, [f"copied{number}" for number in range(SMALL_FILES)]))
+
+    def _copy_as_explorer(self, kib: int, names: list[str]) -> Cost:
+        source, targets, took = day.local_file(self.pair, kib), [f"{self.folder}/{name}" for name in names], []
+        cost = day.cost_of(
+            self.pair, self.server, lambda: took.append(day.copy_as_explorer(self.pair, self.server, source, targets))
+        )
+        return evolve(cost, seconds=took[0])
+
+    def write_large_file_by_nfs(self) -> Result:
+        return Result(LARGE_MIB, self._by_nfs(LARGE_MIB << 10, 1))
+
+    def write_small_files_by_nfs(self) -> Result:
+        return Result(SMALL_FILES, self._by_nfs(4, SMALL_FILES))
+
+    def _by_nfs(self, kib: int, count: int) -> Cost:
+        """The kernel's NFS 4.2, which flushes a file at its close."""
+        took, program = [], f"python3 -c '{WRITE_FILES}' /mnt/{self.folder}-{kib} {kib} {count}"
+        self._on_client(f"mount -t nfs -o vers=4.2 {self.server.addresses[0]}:{self.server.export} /mnt")
+        cost = day.cost_of(self.pair, self.server, lambda: took.append(float(self._on_client(program))))
+        self._on_client("umount /mnt")
+        return evolve(cost, seconds=took[0])
+
     def save_documents(self) -> Result:
         """As Word does."""
         name = day.local_file(self.pair, 100)
@@ -110,7 +153,7 @@ class Desk:
         """dbench plays NetBench's recording. Each user has a connection of the kernel's cifs, at the addresses in turn."""
         server, said = self.server, []
         self.type(*(f"mkdir user{user}" for user in range(USERS)))
-        options = f"user={day.USER},password={day.PASSWORD},port={server.port},nosharesock"
+        options = f"user={server.user},password={server.password},port={server.port},nosharesock"
         for_users = (
             f"mount --mkdir -t cifs -o {options} //{server.addresses[user % len(server.addresses)]}/{server.share}"
             f"/{self.folder}/user{user} /mnt/clients/client{user}"
@@ -147,50 +190,71 @@ class Load:
     goals: dict[str, float]
 
 
+LARGE_GOALS, SMALL_GOALS = {BOTH_SERVE: 0.4, ONE_SERVES: 0.6}, {BOTH_SERVE: 0.2, ONE_SERVES: 0.35}
 LOADS = (
-    Load("writing a large file", "MiB", Desk.write_large_file, {BOTH_SERVE: 0.5, ONE_SERVES: 0.8}),
-    Load("reading a large file", "MiB", Desk.read_large_file, {BOTH_SERVE: 0.9, ONE_SERVES: 0.9}),
-    Load("small files", "files", Desk.write_small_files, {BOTH_SERVE: 0.15, ONE_SERVES: 0.25}),
-    Load("saving a document", "saves", Desk.save_documents, {}),
-    Load(f"{USERS} users at once", "requests", Desk.work_together, {BOTH_SERVE: 0.4, ONE_SERVES: 0.6}),
+    Load("writing a large file", "MiB", Desk.write_large_file, LARGE_GOALS),
+    Load("reading a large file", "MiB", Desk.read_large_file, {}),
+    Load("small files", "files", Desk.write_small_files, SMALL_GOALS),
+    Load("saving a document", "saves", Desk.save_documents, {BOTH_SERVE: 0.12, ONE_SERVES: 0.2}),
+    Load(f"{USERS} users at once", "requests", Desk.work_together, {BOTH_SERVE: 0.2, ONE_SERVES: 0.4}),
 )
+OTHER_CLIENTS = (
+    Load("Explorer, a large file", "MiB", Desk.copy_large_file, LARGE_GOALS),
+    Load("Explorer, small files", "files", Desk.copy_small_files, SMALL_GOALS),
+    Load("NFS, a large file", "MiB", Desk.write_large_file_by_nfs, {}),
+    Load("NFS, small files", "files", Desk.write_small_files_by_nfs, {}),
+)
+ALL_LOADS = (*LOADS, *OTHER_CLIENTS)
+Results = dict[str, dict[str, Result]]
+"""By load, and then by server."""
 
 
-def measure(pair: Cluster, layout: str, progress: Progress) -> Iterator[str]:
-    """Yields the tables. The listings come last, because the tree is made quickly only without a flush for each name."""
+def work_a_day(desk: Desk, name: str, results: Results, progress: Progress) -> None:
+    day.smbclient(desk.pair, desk.server, [f"mkdir {desk.folder}"])
+    for load in ALL_LOADS:
+        progress.now(f"{name}: {load.name}")
+        results[load.name][name] = load.run(desk)
+    desk.pair.lab.run(desk.node, f"sync -f {desk.server.folder}", check=True, timeout=300)
+
+
+def measure(pair: Cluster, layout: str, results: Results, progress: Progress) -> str:
+    """Returns the table of the listings."""
     ours = Server(day.ADDRESSES[layout])
-    servers = {DEFAULTS: day.PLAIN_DEFAULTS, FLUSHING: day.PLAIN_FLUSHING, PAIR: ours, day.NAMES_LATER: ours}
+    defaults, flushing = day.start_plain_server(pair, Desk(pair, ours, "").node)
+    servers = {DEFAULTS: defaults, FLUSHING: flushing, PAIR: ours, day.NAMES_LATER: ours}
     desks = {name: Desk(pair, server, f"day{number}") for number, (name, server) in enumerate(servers.items())}
-    results: dict[str, dict[str, Result]] = {load.name: {} for load in LOADS}
     for name, desk in desks.items():
         if name == day.NAMES_LATER:
             day.choose_names_later(pair)
         if desk.server is ours:
             day.take_version(pair)
-        day.smbclient(pair, desk.server, [f"mkdir {desk.folder}"])
-        for load in LOADS:
-            progress.now(f"{name}: {load.name}")
-            results[load.name][name] = load.run(desk)
-        pair.lab.run(desk.node, f"sync -f {desk.server.folder}", check=True, timeout=300)
-    yield speed_table(layout, results)
-    yield count_table(results)
+        work_a_day(desk, name, results, progress)
     progress.now("listings")
-    listings = {DEFAULTS: desks[DEFAULTS].list_twice(), PAIR: desks[day.NAMES_LATER].list_twice()}
-    yield listing_table(listings)
+    return listing_table({DEFAULTS: desks[DEFAULTS].list_twice(), PAIR: desks[day.NAMES_LATER].list_twice()})
 
 
-def speed_table(layout: str, results: dict[str, dict[str, Result]]) -> str:
-    rows = [[f"{layout} (ratio)", *results[LOADS[0].name], "goal"]]
-    for load in LOADS:
+def measure_pacemaker(pair: HandMadePair, results: Results, progress: Progress) -> None:
+    pair.make()
+    until(lambda: pair.whole() and pair.ready(), "Pacemaker serves")
+    server = Server(day.ADDRESSES[ONE_SERVES], crowd.SHARE, f"/srv/files/{crowd.SHARE}")
+    work_a_day(
+        Desk(pair, evolve(server, user=crowd.USER, password=crowd.PASSWORD), "day"), PACEMAKER, results, progress
+    )
+
+
+def speed_table(layout: str, results: Results) -> str:
+    rows = [[f"{layout} (ratio)", *results[LOADS[0].name], "goal", f"to {PACEMAKER} (goal {GOAL_TO_PACEMAKER:g})"]]
+    for load in ALL_LOADS:
         row = results[load.name]
         cells = (f"{one.rate:.1f} ({one.ratio_to(row[FLUSHING]):.2f})" for one in row.values())
-        rows.append([f"{load.name}, {load.unit}/s", *cells, str(load.goals.get(layout, ""))])
+        to_pacemaker = f"{row[PAIR].ratio_to(row[PACEMAKER]):.2f}" if PACEMAKER in row else ""
+        rows.append([f"{load.name}, {load.unit}/s", *cells, str(load.goals.get(layout, "")), to_pacemaker])
     return table(*rows)
 
 
-def count_table(results: dict[str, dict[str, Result]]) -> str:
+def count_table(results: Results) -> str:
     rows = [["flushes / reads of the busier disk", *results[LOADS[0].name]]]
-    for load in LOADS:
+    for load in ALL_LOADS:
         row = results[load.name].values()
         cells = (f"{one.cost.flushes / one.amount:.2f} / {one.cost.reads / one.amount:.2f}" for one in row)
         rows.append([f"{load.name}, per {load.unit.removesuffix('s')}", *cells])
@@ -205,20 +269,24 @@ def listing_table(listings: dict[str, tuple[Cost, Cost]]) -> str:
 @click.command()
 @click.option("--layout", "layouts", type=click.Choice(list(day.ADDRESSES)), multiple=True, default=list(day.ADDRESSES))
 @click.option("--disk-kind", type=click.Choice(list(DISK_KINDS)), default="rotating", show_default=True)
-def main(layouts: tuple[str, ...], disk_kind: str) -> None:
-    """Print speeds, their ratios to one Samba with `sync always`, and the disks' counts."""
+@click.option("--pacemaker/--no-pacemaker", default=True, help="Also measure a pair that is made by hand.")
+def main(layouts: tuple[str, ...], disk_kind: str, pacemaker: bool) -> None:
+    """Print speeds, their ratios to one Samba with `sync always` and to Pacemaker's pair, and the disks' counts."""
+    spec = evolve(SPEC, disk_kind=disk_kind)
     for layout in layouts:
-        with (
-            Progress(layout, LAYOUT_SECONDS) as progress,
-            bench_folder() as folder,
-            booted(Path(folder, "lab"), evolve(SPEC, disk_kind=disk_kind)) as lab,
-        ):
-            debian_packages.install(lab, {CLIENT: ("dbench",)})
-            pair = day.describe_pair(lab, Path(folder), layout)
-            day.start_pair(pair)
-            lab.run(N1, day.START_PLAIN_SAMBA, check=True, timeout=300)
-            for one in measure(pair, layout, progress):
-                click.echo(f"\n{one}\n")
+        results: Results = {load.name: {} for load in ALL_LOADS}
+        with Progress(layout, LAYOUT_SECONDS) as progress:
+            with bench_folder() as folder, booted(Path(folder, "lab"), spec) as lab:
+                debian_packages.install(lab, {CLIENT: ("dbench",)})
+                pair = day.describe_pair(lab, Path(folder), layout)
+                pair.at.write_text(f"{pair.at.read_text()}\n{EXPORT}")
+                day.start_pair(pair)
+                listings = measure(pair, layout, results, progress)
+            if pacemaker:
+                with bench_folder() as folder, booted(Path(folder, "lab"), evolve(spec, disks=1)) as lab:
+                    debian_packages.install(lab, {CLIENT: ("dbench",)})
+                    measure_pacemaker(BY_HAND[layout](lab, Path(folder)), results, progress)
+        click.echo("\n\n".join((speed_table(layout, results), count_table(results), listings)) + "\n")
 
 
 if __name__ == "__main__":

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import random
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from fixtures.lab import Lab
+from tests.lab import explorer_client
 from tests.lab.cluster import DISK, N1, N2, Cluster, write_ssh_config
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
@@ -33,12 +35,13 @@ mount --mkdir {PLAIN_DISK} /srv/plain && chown {USER} /srv/plain && mkdir /run/p
 printf '%s\\n' {PASSWORD} {PASSWORD} | smbpasswd -c /run/plain/smb.conf -s -a {USER}
 cp /usr/sbin/smbd /usr/sbin/plaind # the pair would take a second smbd for its own
 systemd-run -q -u plain --service-type=notify /usr/sbin/plaind -F --no-process-group -s /run/plain/smb.conf
+chmod 777 /srv/plain && exportfs -o rw,fsid=77 10.99.0.0/24:/srv/plain
 """
 
 
 @frozen
 class Server:
-    """A share, with its folder and its disk on the nodes."""
+    """A share and an export, with the share's folder and the disk on the nodes."""
 
     addresses: tuple[str, ...]
     share: str = "files"
@@ -46,11 +49,17 @@ class Server:
     port: int = 445
     disk: str = DISK
     nodes: tuple[str, ...] = (N1, N2)
+    user: str = USER
+    password: str = PASSWORD
+    export: str = "/srv/files/export"
 
 
-PLAIN_DEFAULTS, PLAIN_FLUSHING = (
-    Server(("10.99.0.11",), share, "/srv/plain", PLAIN_PORT, PLAIN_DISK, (N1,)) for share in ("defaults", "flushing")
-)
+def start_plain_server(pair: Cluster, node: str) -> tuple[Server, Server]:
+    """Return one Samba with its defaults, and the same with `sync always`. `node`: the one that serves NFS."""
+    pair.lab.run(node, START_PLAIN_SAMBA, check=True, timeout=300)
+    address = {N1: "10.99.0.11", N2: "10.99.0.12"}[node]
+    defaults = Server((address,), "defaults", "/srv/plain", PLAIN_PORT, PLAIN_DISK, (node,), export="/srv/plain")
+    return defaults, evolve(defaults, share="flushing")
 
 
 @frozen
@@ -101,11 +110,20 @@ def choose_names_later(pair: Cluster) -> None:
 
 def smbclient(pair: Cluster, server: Server, commands: list[str]) -> str:
     """It runs on this machine, in the lab's network, where it takes little time from the nodes."""
-    argv = ["smbclient", f"//{server.addresses[0]}/{server.share}", f"-p{server.port}", f"-U{USER}%{PASSWORD}", "-t600"]
-    argv = [*pair.lab.network.enter(), *argv, "-c", "; ".join(commands)]
+    argv = ["smbclient", f"//{server.addresses[0]}/{server.share}", f"-p{server.port}", "-t600"]
+    argv = [*pair.lab.network.enter(), *argv, f"-U{server.user}%{server.password}", "-c", "; ".join(commands)]
     done = subprocess.run(argv, cwd=pair.folder, capture_output=True, text=True, timeout=1200, check=False)
     assert (done.returncode, "NT_STATUS" in done.stdout + done.stderr) == (0, False), (done.stdout[-500:], done.stderr)
     return done.stdout
+
+
+def copy_as_explorer(pair: Cluster, server: Server, source: str, targets: list[str]) -> float:
+    """Returns the seconds without the login, which is slow in Python."""
+    login = server.addresses[0], str(server.port), server.share, server.user, server.password
+    argv = [*pair.lab.network.enter(), sys.executable, explorer_client.__file__, *login, source, *targets]
+    done = subprocess.run(argv, cwd=pair.folder, capture_output=True, text=True, timeout=1200, check=False)
+    assert done.returncode == 0, done.stderr
+    return float(done.stdout)
 
 
 def local_file(pair: Cluster, kib: int) -> str:
