@@ -19,7 +19,7 @@ from orchestrator.abilities.versions.copy_back import Changes, CopyBack
 from orchestrator.abilities.versions.on_node import open_store
 from orchestrator.abilities.versions.restoring import PoolWatch, changes_to_json, restoring
 from orchestrator.abilities.versions.settings import GuardSettings
-from orchestrator.abilities.versions.store import VersionStore, mount_points, run
+from orchestrator.abilities.versions.store import VersionStore, mount_points
 from states.abilities.ransomware.incident import Incident, kept_versions
 
 
@@ -52,8 +52,6 @@ class Commands:
                 changes.listed[listed:] = [
                     (kind, f"{mount.name}/{path}", why) for kind, path, why in changes.listed[listed:]
                 ]
-                if writes:
-                    run("sync", "-f", mount.path)
         return changes_to_json(changes)
 
     def compare(self, old: int, new: int) -> dict[str, object]:

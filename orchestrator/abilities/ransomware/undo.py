@@ -18,7 +18,7 @@ from orchestrator.abilities.ransomware.compare import find_damage
 from orchestrator.abilities.ransomware.samples import NewFiles, read_sample
 from orchestrator.abilities.versions.copy_back import FAILED, KEPT, Changes, CopyBack, folder_at, status_of
 from orchestrator.abilities.versions.places import version_folder
-from orchestrator.abilities.versions.store import read_note, replace_file
+from orchestrator.abilities.versions.store import read_note, replace_file, run, sync_paths
 from orchestrator.config.share import STATE_FOLDER
 from states.abilities.ransomware.damage import looks_saved_again, weigh_damage
 from states.abilities.ransomware.incident import Incident, last_good_version
@@ -147,7 +147,8 @@ class Undo:
             self.kept[path] = f"it is unreadable, and {LOST}" if sample.is_noise else f"it is new: {LOST}"
 
     def carry_out(self, changes: Changes, copier: Callable[[int, int], CopyBack], *, writes: bool) -> None:
-        """Count the changes, and make them if `writes`. `copier`: gets the open tops of a version and of the mount."""
+        """Count the changes. If `writes`, make them and flush them. `copier`: gets the open tops of a version and of the
+        mount."""
         if writes and self.sources:
             replace_file(self._unfinished_file, json.dumps(self.sources), durably=True)
         by_version: dict[int, list[tuple[str, ...]]] = defaultdict(list)
@@ -160,8 +161,11 @@ class Undo:
                     copier(old_top, top).restore_each(paths)
         for path, why in sorted(self.kept.items()):
             changes.add(KEPT, tuple(path.split("/")), why)
-        if writes and FAILED not in changes.counts:
-            self._unfinished_file.unlink(missing_ok=True)
+        if writes:
+            run("sync", "-f", str(self.top))  # first, because only the plan finds a file that a power cut has torn
+            if FAILED not in changes.counts and self._unfinished_file.exists():
+                self._unfinished_file.unlink()
+                sync_paths(self._unfinished_file.parent)
 
     def _leftovers_as_names(self) -> Iterator[tuple[str, ...]]:
         for path in sorted(self.leftovers.keys() - self.sources.keys()):
