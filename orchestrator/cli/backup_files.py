@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
+import sys
 from collections.abc import Iterable, Iterator
 from functools import partial
 from pathlib import Path
@@ -15,8 +16,8 @@ import click
 from orchestrator.abilities.backup.get_back import (
     Changes,
     FileRestorePlan,
+    NameSearch,
     backups_up_to,
-    find_in_backups,
     plan_file_restore,
     seconds_of,
     shown_path,
@@ -28,6 +29,7 @@ from orchestrator.cli.account_commands import align_columns
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config
 from orchestrator.cli.invocation import carry_out_job
+from orchestrator.cli.moments import FORMS, Moment
 from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, StepFailedError
@@ -35,6 +37,8 @@ from states.model.size_format import format_size
 
 SOMETHING_TO_DO = 10
 SHOWN_NAMES = 10
+RECENT_BACKUPS = 7
+SEARCHING = "searching the backups"
 PLANNED = {
     "new": "bring back",
     "changed": "overwrite",
@@ -52,39 +56,65 @@ json_option = click.option("--json", "as_json", is_flag=True, help="Print the re
 
 @click.command("find")
 @click.argument("text")
+@click.option("--since", type=Moment(), help=f"Search only the backups from then on, and do not ask: {FORMS}.")
 @json_option
 @click.pass_obj
-def find_files(obj: dict[str, Path | None], text: str, as_json: bool) -> int:
+def find_files(obj: dict[str, Path | None], text: str, since: float | None, as_json: bool) -> int:
     """Find files and folders in all backups, by a part of their name. Changes nothing.
 
-    Letter case is ignored, and no character has a special meaning."""
+    Letter case is ignored, and no character has a special meaning. The newest backup comes first, and each name is
+    printed when it is found. At a terminal, it asks before it searches more than the last seven backups."""
     config = require_backup_section(read_config(obj))
     if not text or "/" in text:
         raise ConfigError("a part of one name was expected, without its folders, such as: offer")
+    rows: list[tuple[str, str]] = []
 
-    async def search() -> dict[str, Any]:
+    def show(new: list[dict[str, Any]]) -> None:
+        printed = len(rows) + bool(rows)
+        rows.extend(
+            (format_time(seconds_of(one["time"])), shown_path(_typed_path(config, one) + "/" * one["is_folder"]))
+            for one in new
+        )
+        if not as_json:
+            click.echo("\n".join(align_columns([("LAST BACKUP WITH IT", "PATH"), *rows]).split("\n")[printed:]))
+
+    async def run(search: NameSearch | None, count: int) -> NameSearch:
         async with connect_to_nodes(config) as remote:
             nodes = BackupNodes(remote.transport, config.backup)
-            return await find_in_backups(nodes, list((await nodes.read_all(config)).copies)[-1], text)
+            if search is None:
+                search = await NameSearch.begin(
+                    nodes, list((await nodes.read_all(config)).copies)[-1], text, since or 0
+                )
+            await search.go_on(nodes, count, show)
+            return search
 
-    answer = anyio.run(run_with_busy_notice, "searching the backups", search)
+    asks = since is None and not as_json and sys.stdin.isatty() and sys.stdout.isatty()
+    search = anyio.run(run_with_busy_notice, SEARCHING, partial(run, None, RECENT_BACKUPS if asks else sys.maxsize))
+    if search.waiting and not search.has_more:
+        newest = format_time(seconds_of(search.waiting[0]["time"]))
+        if click.confirm(f"Also search the backups of {newest} and before ({len(search.waiting)})?", not rows):
+            anyio.run(run_with_busy_notice, SEARCHING, partial(run, search, sys.maxsize))
+    _print_end_of_search(config, search, is_partial=bool(search.waiting) or since is not None, as_json=as_json)
+    return 0
+
+
+def _typed_path(config: Config, found: dict[str, Any]) -> str:
+    return as_typed(config, "{mount}/{path}".format(**found))
+
+
+def _print_end_of_search(config: Config, search: NameSearch, *, is_partial: bool, as_json: bool) -> None:
     found = [
-        {"path": as_typed(config, "{mount}/{path}".format(**one)), "is_folder": one["is_folder"], "backup": one["time"]}
-        for one in answer["found"]
+        {"path": _typed_path(config, one), "is_folder": one["is_folder"], "backup": one["time"]} for one in search.found
     ]
     if as_json:
-        click.echo(json.dumps({"found": found, "has_more": answer["has_more"]}))
+        click.echo(json.dumps({"found": found, "has_more": search.has_more}))
     elif not found:
-        click.echo(f"No backup has a name with {shown_path(text)} in it.")
+        click.echo(f"No backup{' that was searched' * is_partial} has a name with {shown_path(search.text)} in it.")
     else:
-        rows = [
-            (format_time(seconds_of(one["backup"])), shown_path(one["path"] + "/" * one["is_folder"])) for one in found
-        ]
-        click.echo(align_columns([("LAST BACKUP WITH IT", "PATH"), *rows]))
-        command = shlex.join(("orchestrate", "backups", "restore", shown_path(found[0]["path"]), "--at", rows[0][0]))
-        more = "There are more. Type a longer part of the name.\n" * answer["has_more"]
+        path, when = shown_path(found[0]["path"]), format_time(seconds_of(found[0]["backup"]))
+        command = shlex.join(("orchestrate", "backups", "restore", path, "--at", when))
+        more = "There are more. Type a longer part of the name.\n" * search.has_more
         click.echo(more + add_current_config_flag(f"To restore the first one: {command}"))
-    return 0
 
 
 @click.command("restore")

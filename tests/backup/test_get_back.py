@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import re
 import shlex
 import subprocess
+import sys
 from types import SimpleNamespace
 from unittest import mock
 
@@ -12,6 +14,7 @@ import pytest
 
 from orchestrator.abilities.backup import get_back
 from orchestrator.abilities.backup.get_back import FileRestorePlan
+from orchestrator.cli import backup_files
 from tests.backup.office_support import ODD_FILES, started_office
 
 pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
@@ -173,3 +176,60 @@ def test_a_file_that_only_an_older_backup_has_is_found_by_a_part_of_its_name(off
     advised = shlex.split(office.command("backups", "find", "ffer")[0].rpartition("one: ")[2])
     office.command(*advised[advised.index("backups") :], "--yes")
     assert office.files() == before
+
+
+@pytest.fixture(scope="module")
+def three_days(tmp_path_factory):
+    """Each backup has the note of its day. Only the second one lacks `note again`."""
+    with started_office(tmp_path_factory.mktemp("find") / "office") as office:
+        office.path.write_text(office.path.read_text() + "trial_days = 0\n")
+        office.serve(office.first)
+        for names in ("'note 1' 'note again'", "'note 2'", "'note 3' 'note again'"):
+            office.first.run(f"cd /srv/files/all && rm -f note* && touch {names}", check=True)
+            office.type("backups now")
+        yield office
+
+
+def found_notes(out):
+    return re.findall(r"^\d{4}-\S+ \S+  described/note (\w+)$", out, re.MULTILINE)
+
+
+def find_at_terminal(office, text, *, goes_on):
+    """Returns the output, and for each question the notes that were printed before it."""
+    asked = []
+
+    def confirm(*_):
+        asked.append(found_notes(sys.stdout.getvalue()))
+        return goes_on
+
+    terminal = SimpleNamespace(isatty=lambda: True)
+    with (
+        mock.patch.object(backup_files, "sys", SimpleNamespace(stdin=terminal, stdout=terminal, maxsize=sys.maxsize)),
+        mock.patch.object(backup_files, "RECENT_BACKUPS", 2),
+        mock.patch("click.confirm", confirm),
+    ):
+        return office.command("backups", "find", text)[0], asked
+
+
+@pytest.mark.long
+def test_a_terminal_gets_the_names_of_recent_backups_and_is_asked_about_older_ones(three_days):
+    out, asked = find_at_terminal(three_days, "note", goes_on=True)
+    assert (asked, found_notes(out), out.count("PATH")) == ([["3", "again", "2"]], ["3", "again", "2", "1"], 1)
+    assert found_notes(find_at_terminal(three_days, "note", goes_on=False)[0]) == ["3", "again", "2"]
+    assert "No backup that was searched" in find_at_terminal(three_days, "note 1", goes_on=False)[0]
+
+
+@pytest.mark.long
+def test_a_script_gets_all_backups_unless_it_names_a_time(three_days):
+    with mock.patch.object(backup_files, "RECENT_BACKUPS", 1):
+        assert found_notes(three_days.command("backups", "find", "note")[0]) == ["3", "again", "2", "1"]
+    second = three_days.type("backups list")["backups"][1]["time"]
+    assert found_notes(three_days.command("backups", "find", "note", "--since", second)[0]) == ["3", "again", "2"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("most", "has_more"), [(1, True), (3, True), (4, False)])
+def test_the_search_ends_at_its_limit_and_says_whether_there_is_more(three_days, most, has_more):
+    with mock.patch.object(get_back, "MOST_FOUND", most):
+        answer = three_days.type("backups find note")
+    assert (len(answer["found"]), answer["has_more"]) == (most, has_more)

@@ -55,4 +55,5 @@ def volatile_disk(folder: Path, mount: Path) -> Iterator[VolatileDisk]:
     _run("mkfs.ext4", "-q", "-b", "4096", "-E", "lazy_itable_init=0,lazy_journal_init=0", image, "64M")
     with _mounted(image, mount):
         (mount / "lost+found").rmdir()
-        yield VolatileDisk(image, mount)
+        (disk := VolatileDisk(image, mount)).flush()
+        yield disk

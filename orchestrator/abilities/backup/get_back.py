@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import Any
 
 import anyio
-from attrs import evolve, frozen
+from attrs import Factory, define, evolve, frozen
 
 from orchestrator.abilities.backup.nodes import FILE_JOB_DIR, BackupNodes, NodeFailedError, nodes_with
 from orchestrator.abilities.backup.restore import follow_job
@@ -35,7 +35,7 @@ from states.model.job import JobKind
 WORK = "the restore"
 SEARCH_SECONDS = 86400.0
 STOP_SECONDS = 60
-SHOWN_SIMILAR = 5
+SHOWN_SIMILAR, MOST_FOUND = 5, 100
 Changes = dict[str, Any]
 """`counts`, `listed` and `written_bytes`, as the node has sent them."""
 
@@ -60,13 +60,37 @@ def backups_up_to(backups: Sequence[dict[str, Any]], text: str) -> list[dict[str
     return [one for one in backups if format_time(seconds_of(one["time"])) <= last]
 
 
-async def find_in_backups(nodes: BackupNodes, node: str, text: str) -> dict[str, Any]:
-    """Return what `on_node.lookup.find_names` finds. Raises NodeFailedError."""
-    backups = list((await nodes.list_backups(node)).values())
-    found: dict[str, Any] = await nodes.call(
-        node, "the search", "find_names", about_files=True, limit=SEARCH_SECONDS, text=text, backups=backups
-    )
-    return found
+@define
+class NameSearch:
+    """The search for paths whose last name has `text` as a part. `waiting`: the backups that `node` has still to search,
+    the newest first. `found`: each path with the newest backup that has it."""
+
+    node: str
+    text: str
+    waiting: list[dict[str, Any]]
+    found: list[dict[str, Any]] = Factory(list)
+    has_more: bool = False
+    _newer: dict[str, str] = Factory(dict)  # by mount, the snapshot that was searched last
+
+    @classmethod
+    async def begin(cls, nodes: BackupNodes, node: str, text: str, since: float) -> NameSearch:
+        """List the backups from `since` on. Raises NodeFailedError."""
+        listed = reversed((await nodes.list_backups(node)).values())
+        return cls(node, text, [one for one in listed if seconds_of(one["time"]) >= since])
+
+    async def go_on(self, nodes: BackupNodes, count: int, show: Callable[[list[dict[str, Any]]], None]) -> None:
+        """Search so many further backups. `show` gets the new paths of each one that has any. Raises NodeFailedError."""
+        while (backups := self.waiting[:count]) and not self.has_more:
+            room, known = MOST_FOUND - len(self.found), [(one["mount"], one["path"]) for one in self.found]
+            question = {"text": self.text, "backups": backups, "newer": self._newer, "known": known, "most": room + 1}
+            answer = await nodes.call(
+                self.node, "the search", "find_names", about_files=True, limit=SEARCH_SECONDS, **question
+            )
+            self.waiting, count = self.waiting[answer["searched"] :], count - answer["searched"]
+            self._newer, self.has_more = answer["newer"], len(answer["found"]) > room
+            if new := answer["found"][:room]:
+                self.found += new
+                show(new)
 
 
 def _serving_node(config: Config, facts: ClusterFacts, mount: str) -> str:

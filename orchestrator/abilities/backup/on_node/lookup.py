@@ -14,7 +14,7 @@ from typing import Any
 from orchestrator.abilities.backup.on_node.restic import Restic
 from orchestrator.abilities.placing.on_node import OPEN_FOLDER, fold_case, opened
 
-MOST_SIMILAR, MOST_COMPARED, MOST_FOUND = 5, 5000, 100
+MOST_SIMILAR, MOST_COMPARED = 5, 5000
 NO_UTF8 = "\ufffd"
 
 
@@ -25,7 +25,7 @@ def as_listed(name: str) -> str:
 
 def folded(name: str) -> str:
     """Windows ignores letter case, and a Mac may write an umlaut as two characters."""
-    return fold_case(unicodedata.normalize("NFC", as_listed(name)))
+    return name.lower() if name.isascii() else fold_case(unicodedata.normalize("NFC", as_listed(name)))
 
 
 def path_of(names: Sequence[str]) -> str:
@@ -133,26 +133,31 @@ def _list_along(restic: Restic, snapshot: str, names: Sequence[str]) -> dict[str
 
 
 def find_names(request: dict[str, Any]) -> dict[str, Any]:
-    """Return the paths whose last name has `text` as a part, each with the newest backup that has it. Only the newest
-    backup is listed. The others are compared with their successors, which skips the folders that have not changed."""
-    restic, wanted = Restic(request), folded(request["text"])
-    found: dict[tuple[str, str], dict[str, Any]] = {}
-    newer: dict[str, str] = {}
+    """Search `backups`, the newest first, up to the first one that has a new path with `text` in its last name. Returns at
+    most `most` paths that are not `known`, and how many backups were searched.
+
+    A backup is compared with the `newer` snapshot of its mount, if there is one. restic reads both to their ends, but
+    prints only the differences."""
+    restic, wanted, newer = Restic(request), folded(request["text"]), request["newer"]
+    known, found = set(map(tuple, request["known"])), list[dict[str, Any]]()
 
     def note(path: str, *, is_folder: bool) -> None:
-        if len(found) <= MOST_FOUND and wanted in folded(path.rpartition("/")[2]):
-            row = {"mount": mount, "path": path[1:], "is_folder": is_folder, "time": backup["time"]}
-            found.setdefault((mount, path), row)
+        name = path.rpartition("/")[2]
+        if len(found) < request["most"] and wanted in folded(name) and (mount, path[1:]) not in known:
+            known.add((mount, path[1:]))
+            found.append({"mount": mount, "path": path[1:], "is_folder": is_folder, "time": backup["time"]})
 
     def hear_change(change: dict[str, Any]) -> None:
         if change.get("modifier") == "-":
             note(change["path"].rstrip("/"), is_folder=change["path"].endswith("/"))
 
-    for backup in reversed(request["backups"]):
-        for mount, snapshot in backup["ids"].items() if len(found) <= MOST_FOUND else ():
+    searched = 0
+    for backup in itertools.takewhile(lambda _: not found, request["backups"]):
+        for mount, snapshot in backup["ids"].items():
             if mount in newer:
                 restic.run("restore", "--no-lock", "diff", "--json", snapshot, newer[mount], hear=hear_change)
             else:
                 restic.list_entries(snapshot, hear=lambda entry: note(entry["path"], is_folder=entry["type"] == "dir"))
             newer[mount] = snapshot
-    return {"found": list(found.values())[:MOST_FOUND], "has_more": len(found) > MOST_FOUND}
+        searched += 1
+    return {"found": found, "searched": searched, "newer": newer}
