@@ -12,8 +12,11 @@ A bug is any other exception: exit 1, the traceback goes to the log and not to t
 
 from __future__ import annotations
 
-from states.model.goal import Refused
-from states.model.remedy import Advice
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:  # `--help` and the completion must not wait for the model
+    from states.model.goal import Refused
+    from states.model.remedy import Advice
 
 
 class OrchestrateError(Exception):

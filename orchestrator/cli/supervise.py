@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import json
 import linecache
 import sys
@@ -91,16 +90,10 @@ def supervise(
         else LogFormat.JSON
     )
     linecache.clearcache()  # the source attrs has written for every class: 0.7 MiB that nobody reads
-    try:
-        with owner_only_umask(), BackgroundLogWriter(sys.stderr, form) as told:
-            anyio.run(
-                SupervisorDaemon(
-                    paths, make_transport, journal_path, own_holder_id(), wall_clock, told.log, standby
-                ).run
-            )
-    finally:
-        # else Python looks through all objects once more before it ends: 0.15 s of CPU, on a busy machine seconds
-        gc.freeze()
+    with owner_only_umask(), BackgroundLogWriter(sys.stderr, form) as told:
+        anyio.run(
+            SupervisorDaemon(paths, make_transport, journal_path, own_holder_id(), wall_clock, told.log, standby).run
+        )
     return 0
 
 
