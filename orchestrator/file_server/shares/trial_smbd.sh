@@ -14,6 +14,19 @@ until grep -qs ':01BD [0-9A-F:]* 0A ' /proc/net/tcp /proc/net/tcp6; do
 	sleep 0.1
 done
 
+# One client for all, because two processes for each share take long. If a share fails here, each one gets a client and a log of its own.
+all_open() { # [NAME PATH]...
+	local count=$(($# / 2)) commands=''
+	while [ $# -ge 2 ]; do
+		case $1 in *[\"\;]*) return 1 ;; esac # smbclient cannot quote these
+		commands="${commands}tcon \"$1\";"
+		shift 2
+	done
+	said=$(timeout $((10 + count / 5)) smbclient -s /dev/null -U % '//127.0.0.1/IPC$' -c "$commands" 2>&1) &&
+		[ "$(printf '%s\n' "$said" | grep -c '^tcon to .* successful')" = "$count" ]
+}
+[ $# -le 2 ] || ! all_open "$@" || exit 0
+
 while [ $# -ge 2 ]; do
 	: >"$folder/log"
 	if ! said=$(smbclient -s /dev/null -U % -t 10 "//127.0.0.1/$1" -c exit 2>&1); then

@@ -189,6 +189,21 @@ def test_the_trial_finds_the_shares_that_refuse_a_real_user_and_only_those(samba
     assert set(found) == set(bad) == {name for name in shares if samba.ask("anna", name, "ls")}
     assert not [found[name] for name, (_, cause) in bad.items() if cause not in found[name]]
     assert [one.subject.layer for one in samba.refusals(shares, serves=False)] == ["share typo", "share module"]
+    for name in bad:
+        assert [one.subject.layer for one in samba.refusals(good | {name: shares[name]})] == [f"share {name}"]
+
+
+def test_one_client_tries_all_shares_that_open(samba):
+    shares = {name: Share(write=["anna"]) for name in ("one", "Tom's $(id) -資料", "two words", "hidden$")}
+    samba.serve(**shares)
+    counting = "/usr/local/bin/smbclient"
+    samba.node.write(counting, '#!/bin/sh\necho >>/root/clients; exec /usr/bin/smbclient "$@"\n')
+    samba.sh(f"chmod +x {counting}")
+    try:
+        assert not samba.refusals(shares, thorough=True)
+    finally:
+        samba.sh(f"rm {counting}")
+    assert samba.sh("wc -l </root/clients") == "1"
 
 
 @pytest.mark.parametrize(
