@@ -9,7 +9,7 @@ from orchestrator.config import Config
 from orchestrator.layers.mount_point_files import parse_mount_point_files
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import printed_by, run_program
+from orchestrator.node_call import ask_each, printed_by, run_program
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.facts import ClusterFacts, NodeFacts
@@ -34,16 +34,17 @@ async def as_found_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> li
     found = list(_mixed_sector_findings(config, facts))
     mounts = {name: one.mount for name, one in config.filesystem.items()}
     mounts |= {name: one.mount for name, one in config.service.items() if one.mount}
-    for node in map(facts.node, config.storage_nodes if mounts else ()):
-        if not node.reachable:
-            continue
-        calls = (shlex.join(("look_hidden_files", mount)) for mount in mounts.values())
-        argv = ("sh", "-c", "\n".join((look.SCRIPT, SCRIPT, "which_generation", *calls, "say end 0")))
-        outcome = await run_program(remote.transport, node.name, argv, limit=SECONDS_PER_MOUNT * len(mounts))
+    calls = (shlex.join(("look_hidden_files", mount)) for mount in mounts.values())
+    argv = ("sh", "-c", "\n".join((look.SCRIPT, SCRIPT, "which_generation", *calls, "say end 0")))
+    outcomes = await ask_each(
+        (name for name in config.storage_nodes if mounts and facts.node(name).reachable),
+        lambda node: run_program(remote.transport, node, argv, limit=SECONDS_PER_MOUNT * len(mounts)),
+    )
+    for node, outcome in outcomes.items():
         sections = OutputSections.parse(printed_by(outcome))
         for name, mount in mounts.items():
             if (files := parse_mount_point_files(sections, mount)) is not None:
-                found.append(_hidden_files_finding(config, node, name, files))
+                found.append(_hidden_files_finding(config, facts.node(node), name, files))
     return found
 
 

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
+from itertools import chain
 
 from orchestrator.abilities.snapshots.view import find_abandoned_snapshots
 from orchestrator.config import Config
 from orchestrator.node.fence_handler_limits import fetch_fence_handler_limits
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import ask_each
 from orchestrator.probes.drbd_settings import drbd_setting_findings
 from states.health.fence_handler_limits import fence_handler_findings
 from states.model.facts import ClusterFacts
@@ -23,12 +26,17 @@ async def upkeep_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list
     asked."""
     nodes = [node.name for node in facts.nodes if node.reachable]
     found = [*flush_findings(remote.config), *await drbd_setting_findings(remote, facts)]
-    for node in (name for name in nodes if name in remote.config.storage_nodes):
-        found += fence_handler_findings(await fetch_fence_handler_limits(remote, node))
-        for name in await find_abandoned_snapshots(remote, node):
-            what = f"a backup of {name} has left its snapshot, which slows down writes"
-            advice = Advice("to remove it", orchestrate_command("backup", name, "--remove"))
-            found.append(Problem(SNAPSHOT_LEFT, node, what, "no backup is running there", advice))
+    storage = (name for name in nodes if name in remote.config.storage_nodes)
+    by_node = await ask_each(storage, partial(_findings_of_node, remote))
+    return [*found, *chain.from_iterable(by_node.values())]
+
+
+async def _findings_of_node(remote: NodeScriptRunner, node: str) -> list[Problem]:
+    found = list(fence_handler_findings(await fetch_fence_handler_limits(remote, node)))
+    for name in await find_abandoned_snapshots(remote, node):
+        what = f"a backup of {name} has left its snapshot, which slows down writes"
+        advice = Advice("to remove it", orchestrate_command("backup", name, "--remove"))
+        found.append(Problem(SNAPSHOT_LEFT, node, what, "no backup is running there", advice))
     return found
 
 
