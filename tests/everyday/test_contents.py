@@ -103,6 +103,15 @@ def test_room_compares_versions_on_the_standby(pair):
     assert f"{NAMES[1]} could not be asked" in said
 
 
+def test_two_nodes_that_serve_read_one_version_each_and_a_standby_reads_both(pair):
+    for node, mib in zip(pair.nodes, (1, 2), strict=True):
+        mount_version(node, NOW - 6 * DAY, f"mkdir all; head -c {mib}M /dev/urandom >all/old")
+        mount_version(node, NOW, f"mkdir all; head -c {4 * mib}M /dev/urandom >all/new")
+    assert sizes(pair.says("room", "--json")["file_systems"][0]["shares"])["office"] == (8, 8 - 2)
+    pair.second.run(f"mount -t tmpfs files {SHARED}", check=True)
+    assert sizes(pair.says("room", "--json")["file_systems"][0]["shares"])["office"] == (4, 4 - 2)
+
+
 OLD_NAS = rf"""set -e
 mkdir {SHARED}/all {SHARED}/mail; cd {SHARED}/all; touch ../mail/1:2,S
 for name in 'Stand 12:30.pdf' 'Stand 12-30.pdf' 'M\374ller.txt' 'end. ' aux.txt Plan plan 'caf\303\251' 'cafe\314\201' Straße STRASSE; do

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from orchestrator.abilities.clients.choose import shown_path
 from orchestrator.abilities.contents.node_programs import COUNT_ROOM, read_on_node
@@ -16,7 +16,7 @@ from orchestrator.abilities.versions.paths import PathInMount, format_time
 from orchestrator.config import Config
 from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.errors import ConfigError
-from orchestrator.node_call import printed_by, run_program
+from orchestrator.node_call import ask_each, printed_by, run_program
 from orchestrator.text.printable import printable
 from orchestrator.transport import Transport
 
@@ -101,12 +101,19 @@ async def measure_room(
     def shown(path: str) -> str:
         return shown_path(f"{place.mount_path}/{path}".rstrip("/"), tops)
 
-    if (now := await count(tree)) is None:
+    if earlier is not None and earlier.node == tree.node and earlier.twin:
+        earlier = evolve(earlier, node=earlier.twin)
+    at_once = {one.node: one for one in (earlier, tree) if one is not None}  # a node reads one at a time
+    counted = await ask_each(at_once, lambda node: count(at_once[node]))
+    if (now := counted.pop(tree.node)) is None:
         newer = (
             f" in the version of {format_time(tree.at)}.\n  If it is newer, type the same with --now" if tree.at else ""
         )
         raise ConfigError(f"{printable(shown('/'.join(place.names)))} is no folder{newer}")
-    before = None if earlier is None else await count(earlier) or {"start": "", "folders": {}, "owners": {}}
+    before = None
+    if earlier is not None:
+        before = counted[earlier.node] if counted else await count(earlier)
+        before = before or {"start": "", "folders": {}, "owners": {}}
     numbers = [*now["owners"], *(before["owners"] if before else ())]
     names = await _names_of_users(transport, trees.live.get(place.mount, tree).node, numbers)
     start, share_paths = now["start"], {name: "/".join(path) for name, path in shares.items()}

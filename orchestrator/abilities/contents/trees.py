@@ -6,7 +6,7 @@ import posixpath
 import re
 from collections.abc import Mapping
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from orchestrator.abilities.versions import places
 from orchestrator.abilities.versions.paths import PathInMount, parse_path
@@ -25,12 +25,14 @@ VERSION = re.compile(rf"^\S+ {places.MOUNTS_DIR}/([^/ ]+)/@GMT-(\S+) ", re.MULTI
 
 @frozen
 class Tree:
-    """One file system on one node. `at`: the time of a version; None if it is live."""
+    """One file system on one node. `at`: the time of a version; None if it is live. `twin`: another node that has this
+    version, and that serves only if this one does."""
 
     node: str
     top: str
     at: int | None = None
     is_gfs2: bool = False
+    twin: str = ""
 
 
 @frozen
@@ -63,7 +65,10 @@ async def look_at_trees(config: Config, transport: Transport) -> Trees:
             live.setdefault(name, Tree(node, path, is_gfs2=types[path] == "gfs2"))
         for name, stamp in VERSION.findall(text):
             if (at := places.time_of(stamp)) is not None:
-                versions.setdefault(name, {}).setdefault(at, Tree(node, str(places.version_folder(name, at)), at))
+                known = versions.setdefault(name, {})
+                first = known.setdefault(at, Tree(node, str(places.version_folder(name, at)), at))
+                if first.node != node and said[first.node].startswith("live ") == text.startswith("live "):
+                    known[at] = evolve(first, twin=node)
     unasked = {node: complaint_of(one) for node, one in outcomes.items() if node not in said}
     return Trees(live, {name: [one[at] for at in sorted(one)] for name, one in versions.items()}, unasked)
 

@@ -8,9 +8,10 @@ import resource
 import stat
 import time
 from collections.abc import Collection, Iterator, Sequence
+from itertools import islice
 from typing import NamedTuple
 
-PROGRESS_SECONDS, MOST_UNREAD = 0.5, 1000
+PROGRESS_SECONDS, MOST_UNREAD, MOST_SORTED = 0.5, 1000, 20_000
 
 
 class WalkError(Exception):
@@ -48,6 +49,12 @@ def open_path(top: str, names: Sequence[str]) -> tuple[int, tuple[str, ...]]:
             os.close(descriptor)
         descriptor = below
     return descriptor, tuple(true_names)
+
+
+def _in_order_of_disk(entries: Iterator[os.DirEntry[str]]) -> Iterator[os.DirEntry[str]]:
+    """A folder lists its names by their hashes. To read their inodes in that order would take a seek for each one."""
+    while some := sorted(islice(entries, MOST_SORTED), key=os.DirEntry.inode):
+        yield from some
 
 
 class Walk:
@@ -99,7 +106,7 @@ class Walk:
     def _entries(self, folder: Folder) -> Iterator[tuple[str, os.stat_result]]:
         try:
             with os.scandir(folder.descriptor) as entries:
-                for entry in entries:
+                for entry in _in_order_of_disk(entries):
                     self._count()
                     try:
                         found = entry.stat(follow_symlinks=False)
