@@ -10,6 +10,7 @@ handle_event() { # EVENT, and for releaseip: INTERFACE ADDRESS
 	ipreallocated) connections_of_cut_off_partner >>$RELEASED; tickle_all $RELEASED; return 0 ;;
 	monitor) tickle_forgotten; monitor_network; network_failed=$?; monitor_smbd && return "$network_failed" ;;
 	ended) drop_addresses ;; # from systemd. A ctdb that was killed leaves its addresses behind, and the other node takes them
+	fenced) call_election ;; # from orchestrate-fence, once the other node is off and the lock manager has lost it
 	esac
 }
 

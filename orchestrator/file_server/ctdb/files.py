@@ -86,9 +86,8 @@ def _tunables(config: Config) -> dict[str, int]:
 def render_event_script(config: Config) -> str:
     """The program with which ctdb asks smbd, and the network of the clients."""
     tunables = shlex.join(f"{name}={value}" for name, value in _tunables(config).items())
-    functions = read_scripts(
-        "node/load.sh", *WATCH_FUNCTIONS, "file_server/ctdb/network.sh", "file_server/ctdb/event.sh"
-    )
+    own = (f"file_server/ctdb/{name}.sh" for name in ("network", "election", "event"))
+    functions = read_scripts("node/load.sh", *WATCH_FUNCTIONS, *own)
     ours = f"set_our_tunables() {{ set_tunables {tunables}; }}"
     return join_nonempty_lines("#!/bin/sh", f"# {GENERATED_FILE_NOTICE}", functions, ours, 'handle_event "$@"')
 

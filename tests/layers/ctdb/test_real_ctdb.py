@@ -26,6 +26,10 @@ def sid_of(node, user):
     return re.search(r"User SID:\s+(\S+)", node.run('pdbedit -v "$1"', user, check=True).stdout)[1]
 
 
+def leads(node):
+    return node.run('[ "$(ctdb leader)" = "$(ctdb pnn)" ]').returncode == 0
+
+
 def add_user(node, user):
     node.run('smbpasswd -s -a "$1"', user, stdin=f"{user}-secret\n" * 2, check=True)
 
@@ -213,3 +217,26 @@ def test_the_first_election_after_the_death_of_the_leader_succeeds(machines):
         "dead count reached",
         "Start election",
     ]
+
+
+@pytest.mark.long
+def test_a_fence_starts_the_election_and_the_cluster_lock_decides_it(machines):
+    pair, _ = machines
+    pair.configure(with_ctdb(ADDRESSES[0]))
+    pair.start("ctdb", "samba", "addresses")
+    survivor, leader = sorted(pair.nodes, key=leads)
+
+    def logged_since(before):
+        return survivor.read(LOG).removeprefix(before)
+
+    before = survivor.read(LOG)
+    survivor.run(f"{EVENT_SCRIPT} fenced", check=True)
+    until(lambda: "Received leader broadcast" in logged_since(before))
+    assert "Attempting to take cluster lock" in logged_since(before)
+    assert (leads(survivor), leads(leader)) == (False, True)
+
+    before = survivor.read(LOG)
+    leader.power_off()
+    survivor.run(f"{EVENT_SCRIPT} fenced", check=True)
+    until(lambda: "Took cluster lock" in logged_since(before) and held(survivor))
+    assert "Leader broadcast timeout" not in logged_since(before)

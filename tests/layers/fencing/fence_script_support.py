@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.arbiters.handler import join_handler
+from orchestrator.text.node_parts import PLACES
 from tests.support.captures import captured
 
 VICTIM, FAVOURITE = "nas02", "nas01"
@@ -46,6 +47,7 @@ class Fence:
             ("/sys/kernel/config/dlm/cluster", f"{root}/dlm-config"),
             ("/sys/kernel/dlm", f"{root}/lockspaces"),
             ("/run/dlm_controld", str(root)),
+            (PLACES["CTDB_EVENT_SCRIPT"], f"{self._bin}/ctdb-event"),
             (">/dev/kmsg", f">>{root}/kmsg"),
         ):
             assert old in text

@@ -29,7 +29,7 @@ wait_out_flap() { # TIME: into $flap_end, "connected", "off", or "lost" if the v
 		read_clock
 		[ "$now" -lt "$ends" ] && is_still_member || return
 		connect_after_lost_address
-		sleep 0.5 # between two polls
+		for _ in 1 2 3 4 5; do [ -e "$no_power" ] || sleep 0.1; done # between two polls, whose programs cost more
 	done
 	flap_end=off
 }

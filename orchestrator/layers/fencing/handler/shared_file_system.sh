@@ -114,6 +114,7 @@ mode_drbd() {
 	local since began delay=0
 	if [ -n "${DRBD_PEER:-}" ]; then find_victim name "$DRBD_PEER"; else find_peer || exit 1; fi
 	orchestrate_promotes && is_known_off && exit 7
+	renice -n -10 -p $$ >/dev/null 2>&1 # the loss also wakes a supervisor, for which no client waits. The agents inherit this
 	if peer_left_without_disk; then # if it was still a member, the lock manager has it fenced
 		log "$(say_peer_is_spared)"
 		exit 4
@@ -145,6 +146,12 @@ has_only_unfinished_copies() {
 	for disk in $disks; do [ "${disk%%/*}" = Inconsistent ] || return; done
 }
 
+# The lock manager has dropped the victim's file locks by now, and with them that of ctdb's leader. It does not wait for ctdb.
+tell_ctdb() {
+	[ -x "$CTDB_EVENT_SCRIPT" ] || return 0
+	("$CTDB_EVENT_SCRIPT" fenced || log "ctdb was not told that $victim is off, so it waits for its own time-out") </dev/null >/dev/null 2>&1 &
+}
+
 mode_lock_manager() { # after a failure the lock manager asks again
 	local key value id=''
 	while IFS='=' read -r key value; do [ "$key" != node ] || id=$value; done
@@ -158,7 +165,10 @@ mode_lock_manager() { # after a failure the lock manager asks again
 	if off_since_it_joined; then
 		clear_request
 		log "$victim has been off since it was a member"
-		exit 0
+	elif has_agent; then
+		fence_after_delay "$now" "$victim_delay" || return
+	else
+		await_off "$now" 10 && clear_request || return
 	fi
-	if has_agent; then fence_after_delay "$now" "$victim_delay"; else await_off "$now" 10 && clear_request; fi
+	tell_ctdb
 }
