@@ -151,7 +151,7 @@ def assert_few_flushes(pair: Cluster, *, per_small_file: float, per_mib: float) 
     server, counts = Server(ADDRESSES[ONE_SERVES]), {}
     loads = {
         "a small file": (10, [f"put {local_file(pair, 4)} counted/{number}" for number in range(10)]),
-        "a MiB": (4, [f"put {local_file(pair, 4 << 10)} counted/large"]),
+        "a MiB": (16, [f"put {local_file(pair, 16 << 10)} counted/large"]),
     }
     for _ in range(3):
         smbclient(pair, server, ["mkdir counted"])
