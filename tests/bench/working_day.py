@@ -30,7 +30,7 @@ from tests.lab.office import until
 from tests.lab.tutorial_support import held_addresses
 from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, Cost, Server
 
-SPEC = LabSpec(flavour="full", memory=2000, disk=3300, disks=2, client=True)
+SPEC = LabSpec(flavour="full", memory=2000, disk=4400, disks=2, client=True)
 LAYOUT_SECONDS, GOAL_TO_PACEMAKER = 900, 2.0
 LARGE_MIB, SMALL_FILES, SAVES, LISTED_FILES = 96, 40, 10, 12_000
 USERS, USERS_SECONDS = 20, 25
