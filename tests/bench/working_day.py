@@ -36,6 +36,8 @@ LARGE_MIB, SMALL_FILES, SAVES, LISTED_FILES = 96, 40, 10, 12_000
 USERS, USERS_SECONDS = 20, 25
 DEFAULTS, FLUSHING, PAIR = "one Samba", "with sync always", "the pair"
 BY_HAND = {BOTH_SERVE: HandMadeGfs2, ONE_SERVES: HandMadePair}
+WITHOUT_PORT_BLOCK = "cd /usr/lib/ocf/resource.d/heartbeat && cp Dummy portblock"
+"""That agent matters only at a move, and it does not start on Debian unstable's User-Mode Linux."""
 FORGET_FILE = "dd if={} iflag=nocache count=0"
 EXPORT = '[export.export]\npath = "export"\nwrite = ["10.99.0.0/24"]\n'
 WRITE_FILES = """
@@ -234,6 +236,8 @@ def measure(pair: Cluster, layout: str, results: Results, progress: Progress) ->
 
 
 def measure_pacemaker(pair: HandMadePair, results: Results, progress: Progress) -> None:
+    progress.now(f"setting up {PACEMAKER}")
+    pair.both(WITHOUT_PORT_BLOCK)
     pair.make()
     until(lambda: pair.whole() and pair.ready(), "Pacemaker serves")
     server = Server(day.ADDRESSES[ONE_SERVES], crowd.SHARE, f"/srv/files/{crowd.SHARE}")
