@@ -141,8 +141,15 @@ def list_versions(obj: dict[str, Path | None], path: str | None, as_json: bool) 
 def _what_comes_next(report: GuardReport, use: PoolUse, protect_days: int) -> tuple[str, int]:
     if report.writable_bytes is not None:
         return "stops writes", report.writable_bytes
-    has_old = Snapshots(report.versions).unprotected(wall_clock(), protect_days)
+    has_old = Snapshots(report.versions, marked=frozenset(report.marked)).unprotected(wall_clock(), protect_days)
     return "deletes old versions", use.bytes_above(Room.LOW if has_old else Room.SHORT)
+
+
+def _why_it_stays(pair: VersionedPair, at: int) -> str:
+    if at in pair.kept:
+        return KEPT_WORDS
+    change = pair.marked.get(at)
+    return f"  marked, as {shown(change.client) or 'a client'} has changed many files after it" if change else ""
 
 
 async def _list_all(config: Config, protect_days: int) -> tuple[object, list[str]]:
@@ -152,7 +159,7 @@ async def _list_all(config: Config, protect_days: int) -> tuple[object, list[str
         raise failure("The versions cannot be listed", "no node runs its guard", "orchestrate status")
     having = {at: [node for node, one in reports.items() if at in one.versions] for at in pair.versions}
     lines = [
-        format_time(at) + f"  only on {nodes[0]}" * (len(nodes) < len(reports)) + KEPT_WORDS * (at in pair.kept)
+        format_time(at) + f"  only on {nodes[0]}" * (len(nodes) < len(reports)) + _why_it_stays(pair, at)
         for at, nodes in having.items()
     ] or ["There is no version yet."]
     gave_way = sorted({at for one in reports.values() for at, _ in one.gave_way} - having.keys())
@@ -173,6 +180,7 @@ async def _list_all(config: Config, protect_days: int) -> tuple[object, list[str
         },
         "writes_stopped": pair.is_stopped,
         "kept": sorted(pair.kept),
+        "marked": sorted(pair.marked),
         "gave_way": gave_way,
     }
     return document, lines

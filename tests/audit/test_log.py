@@ -13,6 +13,7 @@ from orchestrator.abilities.audit import log
 from orchestrator.abilities.audit.events import Action, FileEvent, format_log_line, parse_log_line, parse_samba_line
 from orchestrator.abilities.audit.log import BLOCK_BYTES, AuditLog, Search, log_parts
 from orchestrator.abilities.audit.spool import Spool
+from orchestrator.abilities.audit.whole_reports import LineJoiner
 from states.abilities.ransomware.incident import Client
 
 ANNA, BOB = Client("OFFICE\\anna", "10.0.0.6"), Client("bob", "10.0.0.7", "PC-BOB")
@@ -59,6 +60,14 @@ def test_search(tmp_path, search, times):
     with log_parts(tmp_path)[0].open("ab") as file:
         file.write(b"105\twro\0\0\0")  # a power cut
     assert [one.at for one in search.events_in(tmp_path)] == times
+
+
+def test_a_name_with_line_breaks_is_put_together_again():
+    joiner, first, other = LineJoiner(), "  orchestrate|7|bob|::1|pc|unlinkat|ok|/srv/a", "  orchestrate|8|x"
+    assert joiner.join([first, other], 10.0) == []
+    assert joiner.join(["orchestrate+7|b", "orchestrate+9|stray", "orchestrate+7|c"], 10.2) == []
+    (at, whole), _ = joiner.join([], 11.0)
+    assert (at, parse_samba_line(whole, at, {"files": "/srv"}, "nobody").path) == (10.0, "files/a\nb\nc")
 
 
 def test_the_log_is_bounded_and_only_for_root(tmp_path, monkeypatch):

@@ -6,6 +6,7 @@ import pytest
 
 from fixtures.lab.system import wait_until
 from orchestrator.abilities.audit.events import parse_samba_line
+from orchestrator.abilities.audit.whole_reports import without_repeated_writes
 from orchestrator.abilities.ransomware import lock_out
 from orchestrator.abilities.ransomware import places as ransomware_places
 from orchestrator.abilities.versions.places import ROOM_FILE
@@ -40,7 +41,8 @@ def test_changes_are_reported_and_reading_is_not(pair):
     work = 'mkdir "Größe [1]"; put /etc/hosts a; put /etc/hosts a:note; get a /dev/null; ls; rename a "Größe [1]/b"; deltree "Größe [1]"'
     assert can(pair, "bob", work)
     lines = pair.first.read(str(places.SPOOL_FILE)).splitlines()
-    events = [one for line in lines if (one := parse_samba_line(line, 0, {"files": "/srv/files"}, "nobody"))]
+    parsed = (parse_samba_line(line, 0, {"files": "/srv/files"}, "nobody") for line in lines)
+    events = list(without_repeated_writes(filter(None, parsed)))
     assert [(one.action.value, one.path, one.target) for one in events] == [
         ("created", "files/all/Größe [1]", ""),
         ("wrote", "files/all/a", ""),
@@ -54,13 +56,23 @@ def test_changes_are_reported_and_reading_is_not(pair):
     assert "orchestrate|" not in pair.first.run("cat /var/log/samba/log.*").stdout
 
 
+def test_opening_a_file_with_the_right_to_write_is_no_change(pair):
+    assert can(pair, "anna", "put /etc/hosts opened")
+    before = pair.first.read(str(places.SPOOL_FILE))
+    assert can(pair, "bob", "open opened")
+    lines = pair.first.read(str(places.SPOOL_FILE)).removeprefix(before).splitlines()
+    assert any(line.endswith("/opened") for line in lines)
+    assert not any(parse_samba_line(line, 0, {"files": "/srv/files"}, "nobody") for line in lines)
+
+
 def restrict(pair, tmp_path, monkeypatch, clients, *, limits_room=False):
     """The guard's files are written here, and copied."""
     with monkeypatch.context() as patch:
         use_records_in(tmp_path, patch)
-        lock_out.write_restrictions({None: ""}, clients, limits_room=limits_room)
+        lock_out.free_machines(clients)
+        lock_out.write_restrictions(ransomware_places.RUN_FOLDER, {None: ""}, clients, limits_room=limits_room)
     top = tmp_path / "records"
-    pair.first.run('rm -rf "$1"', str(ransomware_places.FOLDER), check=True)
+    pair.first.run('rm -rf "$1"', str(ransomware_places.RUN_FOLDER), check=True)
     for path in top.rglob("*.conf"):
         pair.first.write(f"/{path.relative_to(top)}", path.read_text().replace(str(top), ""))
 

@@ -49,6 +49,13 @@ def incidents(pair):
     return pair.run("ransomware", "--json").json()["incidents"]
 
 
+def assert_each_file_is_whole(pair, before):
+    """It is the old one, or all of the new one. Neither kind of damage makes a file shorter."""
+    sizes = {name: one[-1][-1] for name, one in documents(pair).items() if one[-1]}
+    wanted = {name: before[name.removesuffix(".locked")][-1][-1] + 256 * name.endswith(".locked") for name in sizes}
+    assert {name: size for name, size in sizes.items() if size != wanted[name]} == {}
+
+
 def attack_and_restore(pair, how, *, then=lambda: None):
     """Returns the number of files that bob could damage. `then` runs while he is locked out."""
     wanted, version = documents(pair), take(pair)
@@ -63,10 +70,8 @@ def attack_and_restore(pair, how, *, then=lambda: None):
     status = pair.run("status", "--json")
     (alarm,) = (one for one in status.json()["alarms"] if one["code"] == "ransomware")
     assert (status.code, "bob at" in alarm["evidence"], "10.99.0.40" in alarm["evidence"]) == (10, True, True), alarm
-    until(
-        lambda: all("bob" in said for said in pair.both("cat /var/lib/orchestrate/ransomware/shares/*").values()),
-        "both",
-    )
+    until(lambda: incidents(pair)[0]["is_locked_out"], "the lock-out holds on both nodes")
+    assert_each_file_is_whole(pair, wanted)
     assert not mount_as_bob(pair)
     then()
     print(run_well(pair, "ransomware", "restore", "--yes"))

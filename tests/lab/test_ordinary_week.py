@@ -30,6 +30,7 @@ from tests.lab.working_day_support import type_and_succeed
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(5400)]
 HOWS = ("overwrite", "replace", "beginning")
+OF_A_FULL_POOL = {"versions-short", "marked-version-at-risk"}
 
 
 def equip(pair, vault):
@@ -143,8 +144,8 @@ def test_the_working_week(pair):
         run_well(pair, "backups", "now")
         print(f"day {day}: {used_percent(pair)} % full, {len(listed(pair))} versions, {time.monotonic() - began:.0f} s")
         assert 70 <= used_percent(pair) <= 90
-        assert alarms(pair) <= {"versions-short"}
-    assert raised_alerts(pair) <= {"versions-short"}
+        assert alarms(pair) <= OF_A_FULL_POOL
+    assert raised_alerts(pair) <= OF_A_FULL_POOL
     assert "given way" in run_well(pair, "versions", "list")
 
 
@@ -166,7 +167,7 @@ def test_a_full_volume_can_be_emptied_and_filled_again(pair):
     pair.lab.run(CLIENT, script, check=True, timeout=1500)
     assert at not in listed(pair)
     assert format_time(at) in run_well(pair, "versions", "list")
-    assert alarms(pair) == {"versions-short"}
+    assert {"versions-short"} <= alarms(pair) <= OF_A_FULL_POOL
     pair.lab.run(CLIENT, "rm /mnt/new-*", check=True)
 
 

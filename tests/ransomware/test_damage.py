@@ -10,12 +10,12 @@ from unittest.mock import Mock
 import pytest
 from attrs import evolve
 
-from fixtures.clients import office_files
+from fixtures.clients import office_files, real_formats
 from orchestrator.abilities.ransomware.compare import find_damage
 from orchestrator.abilities.ransomware.undo import Undo
 from orchestrator.abilities.versions.copy_back import FAILED, KEPT, Changes, CopyBack
 from states.abilities.ransomware.damage import ALARM_WEIGHT
-from states.abilities.ransomware.incident import Incident
+from states.abilities.ransomware.incident import Incident, Touch
 from tests.ransomware.files_support import ATTACKS, BOB, Office, overwrite, overwrite_and_rename, replace
 
 
@@ -41,9 +41,9 @@ def incident_of(office, client=BOB):
     return Incident("1", time.time(), began, "nas01", client, 1, (), office.watch.touches_since(0) if client else ())
 
 
-def undo(office, incident, held=lambda _: ""):
+def undo(office, incident, held=lambda _: "", others=()):
     plan, changes = Undo("files", office.now, office.versions), Changes()
-    plan.plan([incident])
+    plan.plan([incident], others)
     copier = partial(CopyBack, deletes=False, room=Mock(), on_progress=Mock(), holder_of=held, changes=changes)
     plan.carry_out(changes, copier, writes=True)
     return changes
@@ -76,7 +76,7 @@ def test_a_few_large_files_are_enough(office):
     office.now.rename(office.old)
     office.now.mkdir()
     for number in range(5):
-        office.write(f"{number}.pst", office.dice.randbytes(4096))
+        office.write(f"{number}.pst", office.dice.randbytes(1 << 16))
     assert office.judge()
 
 
@@ -122,6 +122,68 @@ def add_random_files(office, name):
 def test_ordinary_work_is_no_damage(office, work):
     assert attack_until_stopped(office, work, office.fill(kinds=[*office_files.KINDS, ".bin"])) is None
     assert (office.watch.damaged, weight_by_comparison(office)) == ({}, 0)
+
+
+@pytest.mark.parametrize("kind", real_formats.KINDS)
+def test_saving_real_formats_again_is_no_damage_but_a_mass_change(office, kind):
+    (office.now / kind).mkdir()
+    for name, data in real_formats.changes(kind, 100, 0):
+        (office.now / name).write_bytes(data)
+    office.take()
+    for name, data in real_formats.changes(kind, 100, 1):
+        office.delete(name) if data is None else office.write(name, data)
+    assert not office.judge()
+    assert (office.watch.damaged, weight_by_comparison(office)) == ({}, 0)
+    assert office.watch.take_mass_change(time.time()) is not None
+
+
+@pytest.mark.parametrize("kind", [one for one in real_formats.FORMATS if one not in ("cad", "utf-16-le.txt")])
+def test_encrypting_real_formats_is_damage(office, kind):
+    """The two formats that are left out are like noise themselves."""
+    (office.now / kind).mkdir()
+    names = [name for name, data in real_formats.changes(kind, 40, 0) if (office.now / name).write_bytes(data)]
+    office.take()
+    assert attack_until_stopped(office, overwrite, names) <= 25
+
+
+def empty(office, name):
+    office.write(name, b"")
+
+
+@pytest.mark.parametrize(("work", "is_marked"), [(delete, True), (empty, True), (add_random_files, False)])
+def test_deleting_and_emptying_are_mass_changes_and_adding_is_none(office, work, is_marked):
+    names = office.fill()
+    assert attack_until_stopped(office, work, names[:40]) is None
+    assert office.watch.take_mass_change(time.time()) is None
+    assert attack_until_stopped(office, work, names[40:60]) is None
+    assert (office.watch.take_mass_change(time.time()) is not None) == is_marked
+
+
+def test_who_only_renames_damaged_files_has_damaged_nothing(office):
+    names = office.fill()
+    for name in names:
+        (office.now / name).write_bytes(office.noise(name))
+    assert attack_until_stopped(office, rename, names) is None
+
+
+def test_damage_that_no_node_remembers_is_restored_too(office):
+    names, wanted = office.fill(), office.contents()
+    for name in names[-15:]:
+        (office.now / name).write_bytes(office.noise(name) if name != names[-1] else b"")
+    attack_until_stopped(office, overwrite, names)
+    undo(office, incident_of(office))
+    assert office.contents() == wanted
+
+
+def test_the_files_of_another_incident_stay(office):
+    names = office.fill()
+    for name in names[-15:]:
+        (office.now / name).write_bytes(office.noise(name))
+    wanted = office.contents()
+    attack_until_stopped(office, overwrite, names)
+    annas = evolve(incident_of(office), touches=tuple(Touch(time.time(), f"files/{name}") for name in names[-15:]))
+    undo(office, incident_of(office), others=[annas])
+    assert office.contents() == wanted
 
 
 def test_encrypted_backups_of_macs_are_not_judged(office):

@@ -149,7 +149,7 @@ async def test_names_of_people_and_files_are_only_for_somebody_who_has_logged_in
     (tmp_path / "password").write_text(PASSWORD)
     incident = Incident("1", START, START, "nas01", Client("bob", "10.0.0.7"), 20, ("files/salaries.ods",))
     async with serving(tmp_path, PageAccessGuard(tmp_path / "password" if has_password else None)) as server:
-        server.metrics.on_snapshot(snapshot(cluster(tmp_path), alarms=(ransomware_problem("r0", [incident], str),)))
+        server.metrics.on_snapshot(snapshot(cluster(tmp_path), alarms=(ransomware_problem("r0", [incident], {}, str),)))
         async with listening(server, f"Authorization: Bearer {PASSWORD}\r\n") as page, server.client() as client:
             seen = json.dumps([await page.next() for _ in range(3)])
             seen += (await client.get("/metrics")).text

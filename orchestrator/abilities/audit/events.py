@@ -5,17 +5,17 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from enum import Enum
+from posixpath import basename
 
 from attrs import frozen
 
-from orchestrator.file_server.flusher.on_node.reports import MARK, UNPROVEN
+from orchestrator.file_server.flusher.on_node.reports import MARK, UNPROVEN, WRITE_OPERATIONS
 from states.abilities.ransomware.incident import Client
 
-WRITE_ACCESS = 0x2 | 0x4 | 0x02000000 | 0x10000000 | 0x40000000
-"""FILE_WRITE_DATA, FILE_APPEND_DATA, MAXIMUM_ALLOWED, GENERIC_ALL and GENERIC_WRITE of [MS-SMB2] 2.2.13.1."""
 SAMBA_LINE = re.compile(
     rf"(?:^|\] ) *{MARK}\|(?P<pid>\d+)\|(?P<user>[^|]*)\|(?P<address>[^|]+)\|(?P<machine>[^|]*)\|(?P<operation>\w+)\|ok\|"
-    r"(?:0x(?P<access>[0-9a-f]+)\|(?P<kind>file|dir)\|(?P<disposition>\w+)\|)?(?P<path>/.*?)(?:\|(?P<target>/.*))?$"
+    r"(?:0x[0-9a-f]+\|(?P<kind>file|dir)\|(?P<disposition>\w+)\|)?(?P<path>/.*?)(?:\|(?P<target>/.*))?\Z",
+    re.DOTALL,
 )
 UNFIT_FOR_LISTS = re.compile(r'^[@+&]|["%\x00-\x1f]')
 """Such a name would mean something else in a list of smb.conf."""
@@ -23,8 +23,7 @@ ESCAPES = {"\\": "\\\\", "\t": "\\t", "\n": "\\n"}
 
 
 class Action(Enum):
-    """The value stands in the log and in JSON. Samba tells that a file was opened for writing, and not whether it was
-    changed."""
+    """The value stands in the log and in JSON."""
 
     CREATED = "created"
     WROTE = "wrote"
@@ -50,8 +49,9 @@ def parse_samba_line(line: str, at: float, mounts: Mapping[str, str], guest: str
     found = SAMBA_LINE.search(line)
     if found is None or (action := _action_of(found)) is None:
         return None
-    path, target = (_path_in_mount(one, mounts) for one in (found["path"], found["target"] or ""))
-    if not path or (action is Action.MOVED and not target):
+    path, target = (path_in_mount(one, mounts) for one in (found["path"], found["target"] or ""))
+    # A name with a colon is a stream, or the name under which Samba prepares a folder.
+    if not path or (action is Action.MOVED and not target) or any(":" in basename(one) for one in (path, target)):
         return None
     user, address = found["user"], found["address"]
     is_known = user not in ("", guest) and not user.startswith(UNPROVEN) and not UNFIT_FOR_LISTS.search(user)
@@ -61,21 +61,20 @@ def parse_samba_line(line: str, at: float, mounts: Mapping[str, str], guest: str
 
 
 def _action_of(found: re.Match[str]) -> Action | None:
+    if found["operation"] in WRITE_OPERATIONS:
+        return Action.WROTE
     if found["operation"] != "create_file":
         return {"renameat": Action.MOVED, "unlinkat": Action.DELETED}.get(found["operation"])
     if found["disposition"] == "create":
         return Action.CREATED
     truncates = found["disposition"] in ("supersede", "overwrite", "overwrite_if")
-    return Action.WROTE if found["kind"] == "file" and (truncates or int(found["access"], 16) & WRITE_ACCESS) else None
+    return Action.WROTE if found["kind"] == "file" and truncates else None
 
 
-def _path_in_mount(path: str, mounts: Mapping[str, str]) -> str:
-    """A name with a colon is a stream, or the name under which Samba prepares a folder."""
-    if ":" not in path.rpartition("/")[2]:
-        for name, mount in mounts.items():
-            if path.startswith(f"{mount}/"):
-                return name + path.removeprefix(mount)
-    return ""
+def path_in_mount(path: str, mounts: Mapping[str, str]) -> str:
+    """Return an absolute path with the name of its mount in the place of that mount; "" if it is in none."""
+    found = (name + path.removeprefix(mount) for name, mount in mounts.items() if path.startswith(f"{mount}/"))
+    return next(found, "")
 
 
 def escape(text: str) -> str:

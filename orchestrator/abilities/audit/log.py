@@ -18,7 +18,7 @@ MOST_OF_FREE_ROOM = 0.25
 BLOCK_BYTES = 64 << 10
 """A search reads so much at a time. Large buffers cost more in page faults than in comparing."""
 REPEAT_SECONDS = 60
-"""A program opens a file several times for one save. That is one line."""
+"""A program writes to a file many times for one save. That is one line."""
 
 
 def log_parts(folder: Path) -> list[Path]:
@@ -33,7 +33,7 @@ class AuditLog:
     folder: Path
     days: int
     _part: Path | None = None
-    _written: dict[str, tuple[str, float]] = Factory(dict)  # by path: who has opened it, and when
+    _written: dict[str, tuple[str, float]] = Factory(dict)  # by path: who has written it, and when
 
     def append(self, events: Iterable[FileEvent]) -> None:
         """Nothing is flushed, so a power cut loses the last seconds."""

@@ -9,9 +9,10 @@ from pathlib import Path
 from attrs import Factory, define
 
 from orchestrator.abilities.audit import places
-from orchestrator.abilities.audit.events import FileEvent, parse_samba_line
+from orchestrator.abilities.audit.events import FileEvent, parse_samba_line, path_in_mount
 from orchestrator.abilities.audit.log import AuditLog
 from orchestrator.abilities.audit.spool import Spool
+from orchestrator.abilities.audit.whole_reports import HOLD_SECONDS, LineJoiner, without_repeated_writes
 from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.file_server.flusher.on_node.owners_samba import OwnersSamba
 from orchestrator.file_server.flusher.on_node.places import SPOOL_DIR, SPOOL_FILE
@@ -33,23 +34,27 @@ class Recorder:
     )
     failure: str = ""
 
+    def path_in_mount(self, path: str) -> str:
+        """Return an absolute path as an event has it."""
+        return path_in_mount(path, self.mounts)
+
     def run(self) -> None:
         """Record for ever. Raises OSError if the reports cannot be read."""
         SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
         spool, log = Spool(SPOOL_FILE), AuditLog(places.LOG_DIR, self.settings.rules.audit_days)
-        settings_at = -SETTINGS_SECONDS
+        settings_at, joiner = -SETTINGS_SECONDS, LineJoiner()
         try:
             while True:
                 if is_due := time.monotonic() - settings_at >= SETTINGS_SECONDS:
                     settings_at = time.monotonic()
                     self.samba = OwnersSamba.read(Path(self.settings.smb_conf))
-                now, guest = time.time(), self.samba.guest
-                lines = spool.take_lines()
-                events = [one for line in lines if (one := parse_samba_line(line, now, self.mounts, guest))]
+                reports = joiner.join(spool.take_lines(), time.time())
+                parsed = (parse_samba_line(text, at, self.mounts, self.samba.guest) for at, text in reports)
+                events = list(without_repeated_writes(filter(None, parsed)))
                 self.hear(events)
                 self._write(log, events, trims=is_due)
                 time.sleep(BATCH_SECONDS)  # so that a busy smbd does not wake this thread for each line
-                spool.wait(SETTINGS_SECONDS)
+                spool.wait(HOLD_SECONDS if joiner.held else SETTINGS_SECONDS)
         finally:
             spool.close()
 

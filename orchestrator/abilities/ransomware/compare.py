@@ -14,7 +14,7 @@ from pathlib import Path
 
 from orchestrator.abilities.ransomware.samples import GONE, Damage, NewFiles, read_sample
 from orchestrator.config.share import HIDDEN_FOLDERS
-from states.abilities.ransomware.damage import ALARM_WEIGHT, is_in_backup_bundle, weigh_damage
+from states.abilities.ransomware.damage import ALARM_WEIGHT, is_in_backup_bundle, may_be_damaged, weigh_damage
 
 CLOCK_MARGIN_SECONDS = 300
 """The other node may have set a ctime."""
@@ -49,8 +49,8 @@ def _changed_names(listing: Listing, after: float) -> set[str]:
 
 
 def find_damage(old_top: Path, new_top: Path, since: float, deadline: float | None = None) -> Iterator[Damage]:
-    """Yield the files of `old_top`, which is the version of `since`, that are damaged in `new_top`. Paths are relative
-    to the tops. The old side is read only where the new one has a later ctime, which no client can set.
+    """Yield the files of `old_top`, which is the version of `since`, that are or may be damaged in `new_top`. Paths are
+    relative to the tops. The old side is read only where the new one has a later ctime, which no client can set.
 
     `deadline`: of time.monotonic(). The order is random, so a comparison that is cut short has seen a sample."""
     dice, folders = random.Random(), [("", "")]  # noqa: S311 - no secret
@@ -85,8 +85,10 @@ def _damage_in_folder(
         added.add(name)
     for name in sorted(old & changed):
         before, after = read_sample(old_folder, name), read_new(name)
-        weight = weigh_damage(name, before, name, after) if before and after else 0
-        yield Damage(name, name, weight) if weight else None
+        if before and after and ((weight := weigh_damage(name, before, name, after)) or may_be_damaged(before, after)):
+            yield Damage(name, name, weight)
+        else:
+            yield None
     for name in sorted(old - new) if changed - old else ():
         before = read_sample(old_folder, name)
         yield None if before is None else added.damage_of(name, before)
@@ -98,7 +100,7 @@ def damage_up_to_alarm(
     """Return damaged paths with their weights, but no more than an alarm needs. `tops`: old and new, by mount."""
     found, weight = list[tuple[str, float]](), 0.0
     for name, (old, new) in tops.items():
-        for damage in find_damage(old, new, since, deadline):
+        for damage in (one for one in find_damage(old, new, since, deadline) if one.weight):
             found.append((f"{name}/{damage.path}", damage.weight))
             if (weight := weight + damage.weight) >= ALARM_WEIGHT:
                 return found

@@ -47,7 +47,9 @@ async def read_standing(pair: VersionedPair) -> list[Incident]:
         raise failure("Nothing is known about ransomware", "no node can be reached", "orchestrate status")
     shells = {node: NodeShell(pair.remote.transport, node, SCRIPT) for node in pair.reachable}
     said = await ask_each(shells, lambda node: shells[node].call("read its records", "show_incidents"))
-    merged = merge_incidents(one for text in said.values() for one in parse_incidents(text.splitlines()))
+    stored = (one for text in said.values() for one in parse_incidents(text.splitlines()))
+    reported = (one for report in pair.reports.values() for one in report.incidents)  # a full disk has no record
+    merged = merge_incidents((*stored, *reported))
     return [one for one in merged if not one.ended_at]
 
 
@@ -59,9 +61,14 @@ def restoring_node(pair: VersionedPair, incidents: Sequence[Incident]) -> str:
 
 
 async def undo_on_node(
-    pair: VersionedPair, incidents: Sequence[Incident], progress: Callable[[Changes], None], *, writes: bool
+    pair: VersionedPair,
+    incidents: Sequence[Incident],
+    progress: Callable[[Changes], None],
+    *,
+    writes: bool,
+    compares: bool = True,
 ) -> Changes:
-    """Return the changes, and make them if `writes`. Raises StepFailedError."""
+    """Return the changes, and make them if `writes`. `compares`: see `Undo.plan`. Raises StepFailedError."""
     changes: Changes = await run_on_node(
         pair.remote.transport,
         restoring_node(pair, incidents),
@@ -70,17 +77,18 @@ async def undo_on_node(
         progress,
         incidents=[one.to_json() for one in incidents],
         writes=writes,
+        compares=compares,
     )
     return changes
 
 
 async def restore_damaged(
-    site: JobSite, settings: GuardSettings, plan: Changes, show: Callable[[int, int], None]
+    site: JobSite, settings: GuardSettings, names: Sequence[str], plan: Changes, show: Callable[[int, int], None]
 ) -> Changes:
-    """Restore the files of the undecided incidents, and return the changes. The incidents stay undecided if a file
+    """Restore the files of these incidents, and return the changes. The incidents stay undecided if a file
     fails. Raises RefusedError, LeaseHeldError and StepFailedError."""
     pair = await look_at_versions(site.remote)
-    incidents, done = [one for one in await read_standing(pair) if one.is_undecided], Changes()
+    incidents, done = [one for one in await read_standing(pair) if one.is_undecided and one.name in names], Changes()
     node = restoring_node(pair, incidents)
 
     async def keep_present() -> None:

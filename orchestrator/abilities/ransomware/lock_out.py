@@ -21,32 +21,52 @@ BARRED_FILE = Path(RECORD_PATHS["BARRED_USERS_FILE"])
 DFREE_SECONDS = 5
 
 
-def write_restrictions(lists: Mapping[str | None, str], clients: Collection[Client], *, limits_room: bool) -> bool:
-    """Write the files that the shares include, and return whether one has changed. `lists`: the owner's `invalid
-    users` that hold, by the argument of `share_file`. A running smbd keeps a setting whose line is only removed, so a file is emptied by
-    `remove_idle_files` after the reload."""
-    users = "".join(f' "{name}"' for name in sorted({one.user for one in clients if one.is_known}))
-    machines = {places.MACHINES_DIR / f"{one.address}.conf" for one in clients if not one.is_known}
+def write_restrictions(
+    folder: Path, lists: Mapping[str | None, str], clients: Collection[Client], *, limits_room: bool
+) -> bool:
+    """Write the files that the shares include from this folder, and return whether one has changed. `lists`: the
+    owner's `invalid users` that hold, by the argument of `share_file`. A running smbd keeps a setting whose line is only
+    removed, so `remove_idle_files` follows the reload."""
+    machines = {places.machine_file(folder, one.address) for one in clients if not one.is_known}
     wanted = dict.fromkeys(machines, READ_ONLY)
     for share, own in lists.items():
-        if clients or limits_room or places.share_file(share).exists():
-            lines = [f"invalid users = {own}{users}", f"dfree command = {PLACES['FREE_ROOM_PROGRAM'] * limits_room}"]
-            lines += [f"dfree cache time = {DFREE_SECONDS * limits_room}", f"include = {places.MACHINES_DIR}/%I.conf"]
-            wanted[places.share_file(share)] = "\n".join(lines) + "\n"
+        if clients or limits_room or any(places.share_file(one, share).exists() for one in places.lock_out_folders()):
+            wanted[places.share_file(folder, share)] = (
+                f"invalid users = {own}{_names_of(clients)}\n"
+                f"dfree command = {PLACES['FREE_ROOM_PROGRAM'] * limits_room}\n"
+                f"dfree cache time = {DFREE_SECONDS * limits_room}\n"
+                f"include = {places.machine_file(folder, '%I')}\n"
+            )
     changed = {path: text for path, text in wanted.items() if read_note(path) != text.strip()}
     if changed:
-        places.FOLDER.mkdir(0o700, parents=True, exist_ok=True)
+        folder.mkdir(0o700, parents=True, exist_ok=True)
     for path, text in changed.items():
         replace_file(path, text)
-    freed = set(places.MACHINES_DIR.glob("*.conf")) - machines
+    return bool(changed)
+
+
+def free_machines(clients: Collection[Client]) -> list[Client]:
+    """Let all other machines write again, and return those. That needs no room on a disk."""
+    stopped = {one.address for one in clients if not one.is_known}
+    files = [path for one in places.lock_out_folders() for path in places.machine_file(one, "").parent.glob("*.conf")]
+    freed = [path for path in files if path.stem not in stopped]
     for path in freed:
         path.unlink()
-    if changed and users and (barred := read_note(BARRED_FILE)):  # it comes later, and replaces our list
-        replace_file(BARRED_FILE, re.sub(r"(?m)^\tinvalid users =.*", lambda line: line[0] + users, barred) + "\n")
-    return bool(changed or freed)
+    return [Client("", address, is_known=False) for address in {path.stem for path in freed}]
+
+
+def add_to_barred_users(clients: Collection[Client]) -> None:
+    """Samba reads that file later, and its lists replace ours."""
+    if (names := _names_of(clients)) and (barred := read_note(BARRED_FILE)):
+        replace_file(BARRED_FILE, re.sub(r"(?m)^\tinvalid users =.*", lambda line: line[0] + names, barred) + "\n")
+
+
+def _names_of(clients: Collection[Client]) -> str:
+    return "".join(f' "{name}"' for name in sorted({one.user for one in clients if one.is_known}))
 
 
 def remove_idle_files() -> None:
     """Remove the files of the shares, when nothing is restricted and smbd has read them."""
-    for path in places.SHARES_DIR.glob("*.conf"):
-        path.unlink()
+    for folder in places.lock_out_folders():
+        for path in places.share_file(folder, None).parent.glob("*.conf"):
+            path.unlink()

@@ -12,6 +12,7 @@ from attrs import define
 
 from orchestrator.abilities.clients.holders import FileHolders
 from orchestrator.abilities.ransomware.compare import damage_up_to_alarm
+from orchestrator.abilities.ransomware.records import read_incidents
 from orchestrator.abilities.ransomware.undo import Undo
 from orchestrator.abilities.versions import places
 from orchestrator.abilities.versions.answers import NodeError, answer
@@ -21,6 +22,12 @@ from orchestrator.abilities.versions.restoring import PoolWatch, changes_to_json
 from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.abilities.versions.store import VersionStore, mount_points
 from states.abilities.ransomware.incident import Incident, kept_versions
+from states.abilities.versions.room import DAY_SECONDS
+
+
+def _protects_its_files(other: Incident, restored: list[Incident]) -> bool:
+    """Whether the owner has yet to decide about it, or has accepted its work since these began."""
+    return other.is_undecided or other.accepted_until > min(one.began_at for one in restored) - DAY_SECONDS
 
 
 @define
@@ -30,16 +37,18 @@ class Commands:
     settings: GuardSettings
     store: VersionStore
 
-    def undo(self, incidents: list[dict[str, Any]], writes: bool) -> object:
-        """Restore the files of these incidents, and return the changes. Each path begins with the name of its mount."""
+    def undo(self, incidents: list[dict[str, Any]], writes: bool, compares: bool) -> object:
+        """Restore the files of these incidents, and return the changes. Each path begins with the name of its mount.
+        `compares`: see `Undo.plan`."""
         standing, versions = list(map(Incident.from_json, incidents)), self.store.mounted_versions()
         if not versions:
             raise NodeError("it has no version")
-        changes = Changes()
+        changes, names = Changes(), {one.name for one in standing}
+        others = [one for one in read_incidents() if one.name not in names and _protects_its_files(one, standing)]
         with restoring(min(kept_versions(standing, versions), default=versions[0])) as on_progress:
             for mount in (one for one in self.settings.mounts if one.real_path in mount_points()):
                 undo, listed = Undo(mount.name, Path(mount.real_path), versions), len(changes.listed)
-                undo.plan(standing)
+                undo.plan(standing, others, compares=compares)
                 copier = partial(
                     CopyBack,
                     deletes=False,

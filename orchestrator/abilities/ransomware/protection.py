@@ -1,30 +1,27 @@
 """The part of a node's guard that knows about ransomware. Its methods wait for no disk of the clients.
 
-One thread reads Samba's reports into the audit log. Another one judges them, and may hang with the file system.
+One thread reads Samba's reports into the audit log, and another one judges them. Further threads lock clients out,
+keep the records, and tell the other node.
 """
 
 from __future__ import annotations
 
 import json
-import os
-import queue
 import secrets
-import signal
 import threading
 import time
 from collections.abc import Collection, Iterable, Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from attrs import Factory, define, evolve
 
 from orchestrator.abilities.audit.events import FileEvent
 from orchestrator.abilities.audit.recorder import Recorder
-from orchestrator.abilities.ransomware import lock_out, places
-from orchestrator.abilities.ransomware.records import delivery_script, is_forgotten, read_incidents, write_incidents
+from orchestrator.abilities.ransomware import places, records
+from orchestrator.abilities.ransomware.enforcer import Enforcer, Restrictions
+from orchestrator.abilities.ransomware.judge import Finding, Judge, Observations
 from orchestrator.abilities.ransomware.samples import read_sample
-from orchestrator.abilities.ransomware.watch import ClientWatch, Reader
-from orchestrator.abilities.versions import writers
+from orchestrator.abilities.ransomware.watch import Reader
 from orchestrator.abilities.versions.background import Job, log
 from orchestrator.abilities.versions.peer import run_on_peer
 from orchestrator.abilities.versions.places import version_folder
@@ -32,15 +29,14 @@ from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.text.utc_time import format_utc
 from states.abilities.ransomware.damage import FileSample
 from states.abilities.ransomware.incident import Client, Incident, merge_incidents
+from states.abilities.ransomware.mass_change import MARKED_SECONDS, MassChange, marked_versions
 from states.abilities.ransomware.problems import describe_incident
-from states.abilities.versions.room import DAY_SECONDS
 
-MOST_QUEUED, MOST_EXAMPLES = 100_000, 10
-KILL_AFTER_EVENTS = 60
-"""A client that is locked out is disconnected in order, which spares the other users of its smbd. If that takes too
-long, its smbd is killed."""
+MOST_EXAMPLES = 10
+DECISION_SECONDS = 30.0
+"""A command returns when the inbox is empty. So long its decision is given to reach Samba first."""
 TELL_AGAIN_SECONDS = 600.0
-"""While an incident stands, because the other node may have been replaced."""
+"""While an incident stands or a version is marked, because the other node may have been off or replaced."""
 
 
 @define
@@ -54,26 +50,34 @@ class Protection:
     mounted: Collection[str] = ()
     limits_room: bool = False
     has_news: bool = False
-    incidents: list[Incident] = Factory(read_incidents)
-    recorder: Recorder = Factory(lambda self: Recorder(self.settings, self._enqueue), takes_self=True)
+    incidents: list[Incident] = Factory(records.read_incidents)
+    observed: Observations = Factory(lambda: Observations(mass_changes=records.read_mass_changes()))
+    recorder: Recorder = Factory(lambda self: Recorder(self.settings, self._hear), takes_self=True)
+    judge: Judge = Factory(
+        lambda self: Judge(
+            Reader(self._sample_now, self._sample_before), self._accuse, self._note_mass_change, self._note_findings
+        ),
+        takes_self=True,
+    )
+    enforcer: Enforcer = Factory(
+        lambda self: Enforcer([one.real_path for one in self.settings.mounts], self._note_cut), takes_self=True
+    )
     _stored: list[Incident] = Factory(lambda self: self.incidents, takes_self=True)
-    _events: queue.Queue[FileEvent] = Factory(queue.Queue)
-    _watches: dict[str, ClientWatch] = Factory(dict)
-    _late_events: int = 0
+    _stored_changes: frozenset[MassChange] = Factory(lambda self: self.observed.mass_changes, takes_self=True)
+    _marks_are_set: bool = False
     _changing: threading.RLock = Factory(threading.RLock)
-    _restricted: object = None
-    _needs_reload: bool = False
-    _told: list[Incident] = Factory(list)
+    _told: tuple[list[Incident], Observations] = Factory(lambda: ([], Observations()))
     _told_at: float = 0.0
     _recording: Job = Factory(lambda: Job(5))
     _judging: Job = Factory(lambda: Job(5))
-    _applying: Job = Factory(lambda: Job(2))
+    _enforcing: Job = Factory(lambda: Job(2))
+    _storing: Job = Factory(lambda: Job(2))
     _telling: Job = Factory(lambda: Job(10))
 
     @property
     def failure(self) -> str:
-        """Of the watch or the lock-out. It is no failure that the other node is off."""
-        return self._judging.failure or self._applying.failure
+        """Of the watch, the lock-out or the records. It is no failure that the other node is off."""
+        return self._judging.failure or self._enforcing.failure or self._storing.failure
 
     @property
     def audit_failure(self) -> str:
@@ -85,16 +89,18 @@ class Protection:
         """Whether a last good version is kept."""
         return any(one.is_undecided for one in self.incidents)
 
+    def marked(self, versions: Sequence[int]) -> dict[int, MassChange]:
+        """Return those of the versions that were the last ones before a mass change."""
+        return marked_versions(self.observed.mass_changes, self.incidents, versions, time.time())
+
     def turn(self) -> None:
         """Start what is due. Called at each turn of the guard."""
         if self.settings.invalid_users:  # there are shares
             self._recording.start(self.recorder.run)
             self._judging.start(self._judge_for_ever)
-        if self._is_unapplied() or any(places.INBOX_DIR.glob("*.json")):
-            self._applying.start(self._apply)
-        is_stale = time.monotonic() - self._told_at > TELL_AGAIN_SECONDS and bool(self._standing())
-        if self.incidents != self._told or is_stale:
-            self._telling.start(self._tell_other_node)
+        if self._is_unstored() or any(places.INBOX_DIR.glob("*.json")) or places.OBSERVED_FILE.exists():
+            self._storing.start(self._store)
+        self._pass_on()
 
     def raise_incident(self, began_at: float, paths: Sequence[str], client: Client | None = None) -> None:
         """Keep the last version before that time, and lock the client out. `paths`: the damaged files."""
@@ -102,118 +108,132 @@ class Protection:
         incident = Incident(f"{now:.0f}-{secrets.token_hex(3)}", now, began_at, self.node, client, len(paths), examples)
         log(f"ransomware: {describe_incident(incident, format_utc)}")
         self._adopt([incident])
-        self._applying.start(self._apply)
-        self._telling.start(self._tell_other_node)
+        self._pass_on()
+        self._storing.start(self._store)
 
-    def last_writer(self, path: str) -> Client | None:
-        """Return who has touched this path last, as far as it is remembered."""
-        with self._changing:
-            watches = self._watches.values()
-            found = [(one.at, watch.client) for watch in watches for one in watch.touches if one.path == path]
-        return max(found, key=lambda one: one[0])[1] if found else None
+    def _pass_on(self) -> None:
+        if not self.enforcer.has_applied(self._restrictions()):
+            self._enforcing.start(self._enforce)
+        matters = self._standing() or self.observed.mass_changes
+        if (self.incidents, self.observed) != self._told or (
+            matters and time.monotonic() - self._told_at > TELL_AGAIN_SECONDS
+        ):
+            self._telling.start(self._tell_other_node)
 
     # -- the records and the lock-out ------------------------------------------------------------------------------------
 
     def _standing(self) -> list[Incident]:
         return [one for one in self.incidents if not one.ended_at]
 
-    def _locked_out(self) -> frozenset[Client]:
-        return frozenset(one.client for one in self._standing() if one.client is not None)
+    def _incidents_of(self, client: Client) -> list[Incident]:
+        return [one for one in self.incidents if one.client is not None and one.client.key == client.key]
+
+    def _restrictions(self) -> Restrictions:
+        everywhere = self.recorder.samba.invalid_users
+        lists = {own: everywhere if own is None else own for own in self.settings.invalid_users}
+        return Restrictions(frozenset(one.client for one in self._standing() if one.client), self.limits_room, lists)
 
     def _adopt(self, copies: Iterable[Incident] = ()) -> None:
         """Merge them with ours, and add what this node has seen their clients do."""
         with self._changing:
-            had_ended = {one.name for one in self.incidents if one.ended_at}
-            merged = [one for one in merge_incidents((*self.incidents, *copies)) if not is_forgotten(one)]
+            was_decided = {one.name for one in self.incidents if not one.is_undecided}
+            merged = [one for one in merge_incidents((*self.incidents, *copies)) if not records.is_forgotten(one)]
             for at, one in enumerate(merged):
-                watch = self._watches.get(one.client.key) if one.client else None
-                if watch is not None and one.is_undecided:
-                    merged[at] = one.merged_with(evolve(one, touches=watch.touches_since(one.began_at)))
-                elif watch is not None and one.name not in had_ended:
-                    del self._watches[watch.client.key]
+                if one.client is not None and one.is_undecided:
+                    merged[at] = one.merged_with(evolve(one, touches=self.judge.touches_of(one.client, one.began_at)))
+                elif one.client is not None and one.name not in was_decided:
+                    self.judge.forget(one.client)
             self.incidents = merged
 
-    def _wanted_restrictions(self) -> object:
-        return self._locked_out(), self.limits_room, self.recorder.samba.invalid_users
+    def _enforce(self) -> None:
+        try:
+            self.enforcer.apply(self._restrictions())
+        finally:
+            self._adopt()
+            self.has_news = True
 
-    def _is_unapplied(self) -> bool:
-        return self.incidents != self._stored or self._wanted_restrictions() != self._restricted
+    def _note_cut(self, client: Client, paths: list[str]) -> None:
+        cut = tuple(filter(None, map(self.recorder.path_in_mount, paths)))
+        self._adopt(evolve(one, cut=cut) for one in self._incidents_of(client) if one.is_undecided)
 
-    def _apply(self) -> None:
-        """The lock-out comes first, because the records wait for the system disk."""
+    def _is_unstored(self) -> bool:
+        are_stored = self.incidents == self._stored and self.observed.mass_changes == self._stored_changes
+        return not (are_stored and self._marks_are_set)
+
+    def _store(self) -> None:
+        """The inbox is emptied also if the system disk is full, because what it had holds from then on."""
         inbox = list(places.INBOX_DIR.glob("*.json"))
         for path in inbox:
             self._adopt(map(Incident.from_json, json.loads(path.read_bytes())))
-        wanted, clients, limits_room = self._wanted_restrictions(), self._locked_out(), self.limits_room
-        if wanted != self._restricted:
-            everywhere = self.recorder.samba.invalid_users
-            lists = {own: everywhere if own is None else own for own in self.settings.invalid_users}
-            self._needs_reload |= lock_out.write_restrictions(lists, clients, limits_room=limits_room)
+        self._hear_other_node()
+        self._pass_on()
+        incidents, changes, self._marks_are_set = self.incidents, self.observed.mass_changes, False
         try:
-            if self._needs_reload:
-                writers.reload_shares([one.real_path for one in self.settings.mounts])
-                self._needs_reload = False
-            if not (clients or limits_room):
-                lock_out.remove_idle_files()
-            self._restricted = wanted
+            records.set_marks(incidents)
+            records.write_incidents(incidents, self._stored)
+            if changes != self._stored_changes:
+                records.write_mass_changes(changes)
+            self._stored, self._stored_changes, self._marks_are_set = incidents, changes, True
         finally:
-            incidents, self.has_news = self.incidents, True
-            if incidents != self._stored:
-                write_incidents(incidents, self._stored)
-                self._stored = incidents
+            self._enforcing.wait(DECISION_SECONDS if inbox else 0)
+            self.has_news = True
             for path in inbox:
                 path.unlink()
 
+    def _hear_other_node(self) -> None:
+        if places.OBSERVED_FILE.exists():
+            taken = places.OBSERVED_FILE.rename(places.OBSERVED_FILE.with_suffix(".read"))
+            heard = Observations.from_json(taken.read_text())
+            self._keep_mass_changes(heard.mass_changes)
+            for one in heard.findings:
+                if all(0 < incident.ended_at < one.at for incident in self._incidents_of(one.client)):
+                    self.judge.hear(one)
+
     def _tell_other_node(self) -> None:
         while True:
-            incidents = self.incidents
-            run_on_peer(self.settings, self.node, delivery_script(incidents))
-            self._told, self._told_at = incidents, time.monotonic()
-            if incidents == self.incidents:
+            incidents, observed = told = self.incidents, self.observed
+            leave_observed = records.script_that_leaves(places.OBSERVED_FILE, observed.to_json())
+            run_on_peer(self.settings, self.node, f"{records.delivery_script(incidents)} && {leave_observed}")
+            self._told, self._told_at = told, time.monotonic()
+            if told == (self.incidents, self.observed):
                 return
 
     # -- the watch -------------------------------------------------------------------------------------------------------
 
-    def _enqueue(self, events: list[FileEvent]) -> None:
-        locked = {one.key for one in self._locked_out()}
-        self._late_events = self._late_events + sum(one.client.key in locked for one in events) if locked else 0
+    def _hear(self, events: list[FileEvent]) -> None:
+        """A client that changes a file although it is locked out has a connection that must be ended again."""
+        keys = {one.client.key for one in events}
+        self.enforcer.held -= {one for one in self.enforcer.held if one.key in keys}
         for event in events:
-            if event.client.key in locked and self._late_events > KILL_AFTER_EVENTS:
-                _kill_smbd(event.pid)
-            if self._events.qsize() < MOST_QUEUED:
-                self._events.put(event)
+            self.judge.hear(event)
 
     def _judge_for_ever(self) -> None:
-        reader = Reader(self._sample_now, self._sample_before)
         while True:
-            watch = min(list(self._watches.values()), key=lambda one: one.next_due or float("inf"), default=None)
-            due = None if watch is None else watch.next_due
-            if watch is not None and due is not None and due <= time.time() and watch.judge_next(time.time()):
-                self._stop_client(watch)
+            self.judge.turn()
             self._judging.failure = ""
-            self._take_events(reader, None if due is None else min(max(due - time.time(), 0), 60))
 
-    def _take_events(self, reader: Reader, wait_seconds: float | None) -> None:
-        try:
-            events = [self._events.get(timeout=wait_seconds)]
-        except queue.Empty:
-            return
-        events += [self._events.get() for _ in range(self._events.qsize())]
+    def _accuse(self, began_at: float, paths: Sequence[str], client: Client) -> None:
+        if not any(not one.ended_at or time.time() < one.accepted_until for one in self._incidents_of(client)):
+            self.raise_incident(began_at, paths, client)
+
+    def _note_findings(self, findings: frozenset[Finding]) -> None:
+        if findings != self.observed.findings:
+            with self._changing:
+                self.observed = evolve(self.observed, findings=findings)
+            self._telling.start(self._tell_other_node)
+
+    def _note_mass_change(self, change: MassChange) -> None:
+        if not marked_versions([change], (), self.versions, time.time()).keys() <= self.marked(self.versions).keys():
+            log(
+                f"{change.client} has changed many files, so the version before {format_utc(change.began_at)} is marked"
+            )
+            self._keep_mass_changes([change])
+
+    def _keep_mass_changes(self, changes: Iterable[MassChange]) -> None:
         with self._changing:
-            for key in [key for key, one in self._watches.items() if events[0].at - one.touches[-1].at > DAY_SECONDS]:
-                del self._watches[key]
-            for event in events:
-                if event.client.key not in self._watches:
-                    self._watches[event.client.key] = ClientWatch(event.client, reader)
-                self._watches[event.client.key].take(event)
-        if not {one.key for one in self._locked_out()}.isdisjoint(one.client.key for one in events):
-            self._adopt()
-
-    def _stop_client(self, watch: ClientWatch) -> None:
-        damaged, watch.damaged = watch.damaged, {}
-        own = [one for one in self.incidents if one.client is not None and one.client.key == watch.client.key]
-        if not any(not one.ended_at or time.time() < one.accepted_until for one in own):
-            self.raise_incident(min(at for at, _ in damaged.values()), list(damaged), watch.client)
+            known = (*self.observed.mass_changes, *changes)
+            recent = frozenset(one for one in known if time.time() - one.began_at < MARKED_SECONDS)
+            self.observed = evolve(self.observed, mass_changes=recent)
 
     def _sample_now(self, path: str) -> FileSample | None:
         name, _, rest = path.partition("/")
@@ -224,9 +244,3 @@ class Protection:
         name, _, rest = path.partition("/")
         version = max((one for one in self.versions if one <= at), default=None)
         return None if version is None else read_sample(version_folder(name, version), rest)
-
-
-def _kill_smbd(pid: int) -> None:
-    with suppress(FileNotFoundError, ProcessLookupError):  # it has ended
-        if Path(f"/proc/{pid}/comm").read_bytes().startswith(b"smbd"):
-            os.kill(pid, signal.SIGKILL)

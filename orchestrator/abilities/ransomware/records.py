@@ -7,10 +7,12 @@ import secrets
 import shlex
 import time
 from collections.abc import Iterable, Iterator
+from pathlib import Path
 
 from orchestrator.abilities.ransomware import places
 from orchestrator.abilities.versions.store import read_note, replace_file
 from states.abilities.ransomware.incident import Incident, merge_incidents
+from states.abilities.ransomware.mass_change import MassChange
 from states.abilities.versions.room import DAY_SECONDS
 
 KEPT_SECONDS = 90 * DAY_SECONDS
@@ -36,26 +38,50 @@ def is_forgotten(incident: Incident) -> bool:
 
 
 def write_incidents(incidents: list[Incident], stored: Iterable[Incident]) -> None:
-    """Make the node's records these, and set the marks for the probes. `stored`: what the records are now."""
-    places.FOLDER.mkdir(0o700, parents=True, exist_ok=True)
+    """Make the node's records these. `stored`: what the records are now."""
     before = {one.name: one for one in stored}
     for one in incidents:
         if before.pop(one.name, None) != one:
+            places.FOLDER.mkdir(0o700, parents=True, exist_ok=True)
             replace_file(places.INCIDENTS_DIR / one.name, json.dumps(one.to_json()), durably=True)
     for name in before:
         (places.INCIDENTS_DIR / name).unlink(missing_ok=True)
+
+
+def set_marks(incidents: list[Incident]) -> None:
+    """Set the empty files by which the probes and the backup know of incidents."""
     marks = {
-        places.UNDECIDED_FILE: any(one.is_undecided for one in incidents),
         places.STANDING_FILE: any(not one.ended_at for one in incidents),
+        places.UNDECIDED_FILE: any(one.is_undecided for one in incidents),
     }
     for path, is_set in marks.items():
         if is_set:
+            path.parent.mkdir(0o700, parents=True, exist_ok=True)
             path.touch()
         else:
             path.unlink(missing_ok=True)
 
 
+def read_mass_changes() -> frozenset[MassChange]:
+    """A damaged record counts as empty, and the other node sends its own again."""
+    try:
+        return frozenset(MassChange(*one) for one in json.loads(read_note(places.MASS_CHANGES_FILE)))
+    except (ValueError, TypeError):
+        return frozenset()
+
+
+def write_mass_changes(changes: Iterable[MassChange]) -> None:
+    """Replace the node's record."""
+    places.FOLDER.mkdir(0o700, parents=True, exist_ok=True)
+    replace_file(places.MASS_CHANGES_FILE, json.dumps(sorted(changes)), durably=True)
+
+
 def delivery_script(incidents: Iterable[Incident]) -> str:
     """Return a shell script that leaves these in the inbox of the node which runs it."""
-    name, text = places.INBOX_DIR / secrets.token_hex(8), json.dumps([one.to_json() for one in incidents])
-    return f"umask 077 && mkdir -p {places.INBOX_DIR} && printf %s {shlex.quote(text)} >{name} && mv {name} {name}.json"
+    text = json.dumps([one.to_json() for one in incidents])
+    return script_that_leaves(places.INBOX_DIR / f"{secrets.token_hex(8)}.json", text)
+
+
+def script_that_leaves(path: Path, text: str) -> str:
+    """Return a shell script that writes a file of the inbox."""
+    return f"umask 077 && mkdir -p {path.parent} && printf %s {shlex.quote(text)} >{path}.new && mv {path}.new {path}"

@@ -1,39 +1,35 @@
-"""Reads the beginnings of files, and finds the file that has replaced a deleted one. Runs on a node, as root."""
+"""Reads pieces of files, and finds the file that has replaced a deleted one. Runs on a node, as root."""
 
 from __future__ import annotations
 
-import ctypes
 import errno
 import os
 import stat
-import struct
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from attrs import Factory, define, frozen
 
-from orchestrator.abilities.audit.spool import LIBC
 from orchestrator.abilities.placing.on_node import opened
 from orchestrator.abilities.versions.copy_back import READ, folder_at, status_of
 from states.abilities.ransomware.damage import (
-    HEAD_BYTES,
     LIKELY,
+    PIECE_BYTES,
     TRAILER_BYTES,
     FileSample,
     has_size_of,
+    piece_offsets,
     weigh_damage,
 )
 
-HANDLE = struct.Struct("Ii128s")  # struct file_handle
-AT_EMPTY_PATH = 0x1000
 GONE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG, errno.ESTALE, errno.EWOULDBLOCK, errno.EIO)
 """Clients go on working, an NFS client may hold a delegation, and a version may just be giving way."""
 
 
 @frozen
 class Damage:
-    """The file `path` is unreadable, and is called `now_at`."""
+    """The file `path` is unreadable, and is called `now_at`. `weight`: 0 if it only may be damaged."""
 
     path: str
     now_at: str
@@ -51,17 +47,12 @@ def read_sample(top: Path, path: str) -> FileSample | None:
                 return None
             with opened(name, READ | os.O_NOATIME, folder) as file:
                 os.posix_fadvise(file, 0, 0, os.POSIX_FADV_RANDOM)
-                return FileSample(os.pread(file, HEAD_BYTES, 0), found.st_size, _identity(file))
+                pieces = {offset: os.pread(file, PIECE_BYTES, offset) for offset in piece_offsets(found.st_size)}
+                return FileSample(os.pread(file, PIECE_BYTES, 0), found.st_size, pieces)
     except OSError as error:
         if error.errno not in GONE:
             raise
         return None
-
-
-def _identity(file: int) -> bytes:
-    """The number of an inode is used again at once, but its handle for NFS is not."""
-    handle, mount = ctypes.create_string_buffer(HANDLE.pack(128, 0, b"")), ctypes.c_int()
-    return b"" if LIBC.name_to_handle_at(file, b"", handle, ctypes.byref(mount), AT_EMPTY_PATH) else handle.raw
 
 
 def _stem_of(path: str) -> str:
@@ -96,7 +87,9 @@ class NewFiles:
                 return Damage(path, new_path, weight)
             if after and (after.head, after.size) == (before.head, before.size):
                 return None  # it was renamed
-        if before.is_noise or before.is_blank:
+            if after and new_path.startswith(f"{path}.") and not after.is_blank:
+                return None  # it was packed or converted
+        if not before.is_ordered:
             return None
         fitting = (one for one in self._noise_near(path, before.size) if has_size_of(before, one[1]))
         found = min(fitting, key=lambda one: one[1].size, default=None)

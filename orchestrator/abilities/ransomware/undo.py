@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import os
 import stat
 from collections import defaultdict
@@ -16,11 +17,12 @@ from orchestrator.abilities.placing.on_node import opened
 from orchestrator.abilities.ransomware import places
 from orchestrator.abilities.ransomware.compare import find_damage
 from orchestrator.abilities.ransomware.samples import NewFiles, read_sample
+from orchestrator.abilities.ransomware.watch import LEAD_SECONDS
 from orchestrator.abilities.versions.copy_back import FAILED, KEPT, Changes, CopyBack, folder_at, status_of
 from orchestrator.abilities.versions.places import version_folder
 from orchestrator.abilities.versions.store import read_note, replace_file, run, sync_paths
 from orchestrator.config.share import STATE_FOLDER
-from states.abilities.ransomware.damage import looks_saved_again, weigh_damage
+from states.abilities.ransomware.damage import looks_saved_again, may_be_damaged, weigh_damage
 from states.abilities.ransomware.incident import Incident, last_good_version
 
 REPORT_DELAY_SECONDS = 2.0
@@ -33,6 +35,12 @@ def _status(top: Path, path: str) -> os.stat_result | None:
     *folders, name = path.split("/")
     with opened(str(top), os.O_RDONLY | os.O_DIRECTORY) as start, folder_at(start, folders) as folder:
         return status_of(folder, name)
+
+
+def _stopped_at(incident: Incident) -> float:
+    if incident.client is None:
+        return math.inf
+    return max((incident.noticed_at, *(one.at for one in incident.touches))) + LOCK_OUT_SECONDS
 
 
 @define
@@ -55,31 +63,50 @@ class Undo:
     def _old_top(self, at: int) -> Path:
         return version_folder(self.mount, at)
 
-    def plan(self, incidents: Sequence[Incident]) -> None:
-        """A file that an interrupted restore has begun to write looks undamaged, so its plan counts, too."""
+    def plan(self, incidents: Sequence[Incident], others: Sequence[Incident] = (), *, compares: bool = True) -> None:
+        """`others`: incidents that are decided by themselves, so their files stay. Without `compares`, only an incident
+        without a client has all files compared.
+
+        A node that has lost its power has also lost what it had seen, so the comparison finds the damage. The clients'
+        touches add the deleted files, and those that are too young for a judgement. A file that an interrupted restore
+        has begun to write looks undamaged, so its plan counts, too."""
+        spared = self._touched_paths(others) - self._touched_paths(incidents)
         for incident in (one for one in incidents if one.client is not None):
             self._plan_by_touches(incident)
-        if compared := [one for one in incidents if one.client is None]:
-            self._plan_by_comparison(min(compared, key=lambda one: one.began_at))
+        if compared := [one for one in incidents if compares or one.client is None]:
+            self._plan_by_comparison(compared, spared)
         begun = json.loads(read_note(self._unfinished_file) or "{}")
         self.sources |= {path: at for path, at in begun.items() if at in self.versions}
         self.kept = {path: why for path, why in self.kept.items() if path not in self.sources | self.leftovers}
 
-    def _plan_by_comparison(self, incident: Incident) -> None:
+    def _touched_paths(self, incidents: Sequence[Incident]) -> set[str]:
+        paths = (path for one in incidents for touch in one.touches for path in (touch.path, touch.target))
+        return {rest for name, _, rest in (path.partition("/") for path in paths) if name == self.mount}
+
+    def _plan_by_comparison(self, incidents: Sequence[Incident], spared: set[str]) -> None:
         """Each file comes from the last version in which it is good. The newest version knows the younger files."""
-        good = last_good_version(incident, self.versions)
+        good = last_good_version(min(incidents, key=lambda one: one.began_at), self.versions)
         for first in () if good is None else dict.fromkeys((good, max(self.versions))):
             for damage in find_damage(self._old_top(first), self.top, first):
+                if damage.path in spared or not (damage.weight or self._was_changed_during(damage.path, incidents)):
+                    continue
                 if damage.path not in self.sources:
                     self.sources[damage.path] = self._last_good(damage.path, first)
                 if damage.now_at != damage.path:
                     self.leftovers[damage.now_at] = damage.path
 
+    def _was_changed_during(self, path: str, incidents: Sequence[Incident]) -> bool:
+        """At any other time, a colleague has emptied the file, or has given it another format."""
+        found = _status(self.top, path)
+        return found is not None and any(
+            one.began_at - LEAD_SECONDS <= found.st_ctime <= _stopped_at(one) for one in incidents
+        )
+
     def _last_good(self, path: str, first: int) -> int:
         before = read_sample(self._old_top(first), path)
         for at in sorted((at for at in self.versions if at > first), reverse=True):
             later = read_sample(self._old_top(at), path)
-            if before and later and not later.is_blank and not weigh_damage(path, before, path, later):
+            if before and later and not (may_be_damaged(before, later) or weigh_damage(path, before, path, later)):
                 return at
         return first
 
@@ -96,10 +123,9 @@ class Undo:
         for path in (path for path, at in sources.items() if at is None):
             new.add(path)
         moved_to = {first: last for last, first in first_names.items() if sources[last] is None}
-        stopped_at = max(incident.noticed_at, *first_at.values(), 0.0) + LOCK_OUT_SECONDS
         for path, version in sources.items():
             if version is not None:
-                self._plan_file(path, version, moved_to.get(path), new, stopped_at)
+                self._plan_file(path, version, moved_to.get(path), new, _stopped_at(incident))
         for path in (path for path, at in sources.items() if at is None):
             self._plan_new_file(path, first_at[path])
 
@@ -137,9 +163,8 @@ class Undo:
         """An unreadable file may be all that is left of its original, so it goes only if a version has that."""
         if (sample := read_sample(self.top, path)) is None or path in self.leftovers or path in self.kept:
             return
-        is_unreadable = sample.is_noise or sample.is_blank or (not sample.signature and not sample.is_text)
         original = path.rpartition(".")[0] if "." in path.rpartition("/")[2][1:] else ""
-        if is_unreadable and original and (at := self._version_before(original, touched_at)) is not None:
+        if not sample.has_format and original and (at := self._version_before(original, touched_at)) is not None:
             self.leftovers[path] = original
             if _status(self.top, original) is None:
                 self.sources[original] = at

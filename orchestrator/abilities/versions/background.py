@@ -45,6 +45,13 @@ class Job:
                 self._thread = threading.Thread(target=self._run, args=(work,), daemon=True)
                 self._thread.start()
 
+    def wait(self, seconds: float) -> None:
+        """Return when the job does not run, or after so long."""
+        with _STARTING:
+            thread = self._thread
+        if thread is not None:
+            thread.join(seconds)
+
     def _run(self, work: Callable[[], None]) -> None:
         try:
             work()

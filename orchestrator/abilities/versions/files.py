@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from orchestrator.abilities.preparation.section import LOGICAL_VOLUME
-from orchestrator.abilities.ransomware.places import share_file
+from orchestrator.abilities.ransomware.places import lock_out_folders, share_file
 from orchestrator.abilities.versions import places
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
 from orchestrator.config import Config
@@ -66,7 +66,7 @@ def shadow_copy_lines(config: Config, share: ShareSection) -> tuple[str, ...]:
 
 def stopping_lines(config: Config, share: ShareSection) -> tuple[str, ...]:
     """The last lines of a share: they lock one client out, or stop all. Samba skips a file while it is missing."""
-    files = share_file(_own_invalid_users(share)), places.STOPPED_FILE
+    files = *(share_file(one, _own_invalid_users(share)) for one in lock_out_folders()), places.STOPPED_FILE
     return () if config.versions is None else tuple(f"include = {one}" for one in files)
 
 

@@ -182,14 +182,15 @@ class Guard:
         rules = self.settings.rules
         if self._is_clock_doubted():
             return []
-        needed = {self.check.baseline(versions), *kept_versions(self.protection.incidents, versions)}
+        kept, marked = kept_versions(self.protection.incidents, versions), self.protection.marked(versions)
+        needed = {self.check.baseline(versions), *kept, *marked}
         expired = expired_versions(versions, now, rules.keep_hours, rules.keep_days, rules.keep_weeks)
         return [at for at in expired if at not in needed]
 
     def _snapshots(self, versions: list[int]) -> Snapshots:
         kept, expired = kept_versions(self.protection.incidents, versions), self._expired(versions, time.time())
-        backup_at = backup_snapshot_time(self.settings.resource)
-        return Snapshots(versions, kept, version_in_use(), frozenset(expired), backup_at)
+        backup_at, marked = backup_snapshot_time(self.settings.resource), self.protection.marked(versions)
+        return Snapshots(versions, kept, version_in_use(), frozenset(expired), backup_at, frozenset(marked))
 
     def _choose(self, volume: ThinVolume | None) -> GuardAction:
         if (
@@ -251,11 +252,9 @@ class Guard:
             self._closing_exports.start(lambda: writers.close_exports(mounts))
 
     def _note_cut(self, paths: list[str]) -> None:
-        names = self.protection.recorder.mounts
         for path in (one for one in paths[:MOST_CUT] if len(self._cut) < MOST_CUT):
-            name = next(name for name, top in names.items() if path.startswith(f"{top}/"))
-            shown = name + path.removeprefix(names[name])
-            self._cut[shown], self._report_at = str(self.protection.last_writer(shown) or ""), 0.0
+            shown = self.protection.recorder.path_in_mount(path)
+            self._cut[shown], self._report_at = str(self.protection.judge.last_writer(shown) or ""), 0.0
         if paths:
             replace_file(places.CUT_FILE, json.dumps(self._cut))
 
@@ -322,7 +321,7 @@ class Guard:
             self._tidying,
         )
         failures = self._stop_failure, *(job.failure for job in jobs), self.protection.failure, self.check.failure
-        standing = (evolve(one, touches=(), examples=one.examples[:1]) for one in self.protection.incidents)
+        standing = (evolve(one, touches=(), cut=(), examples=one.examples[:1]) for one in self.protection.incidents)
         report = {
             "volume": volume and asdict(volume),
             "versions": self.store.mounted_versions(),
@@ -335,6 +334,8 @@ class Guard:
             "own_failure": next(filter(None, failures), ""),
             "audit_failure": self.protection.audit_failure,
             "incidents": [one.to_json() for one in standing if not one.ended_at],
+            "locked_out": sorted(one.key for one in self.protection.enforcer.held),
+            "marked": list(self.protection.marked(self.store.mounted_versions()).items()),
             "gave_way": room_records.versions_that_gave_way(),
             "writable_bytes": self._writable_bytes,
             "cut": self._cut if writers.stopped_by() else {},

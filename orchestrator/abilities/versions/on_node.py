@@ -19,7 +19,7 @@ from attrs import define
 from orchestrator.abilities.clients.holders import FileHolders
 from orchestrator.abilities.placing.on_node import opened
 from orchestrator.abilities.ransomware import places as ransomware_places
-from orchestrator.abilities.ransomware.records import read_incidents
+from orchestrator.abilities.ransomware.records import read_incidents, read_mass_changes
 from orchestrator.abilities.versions import places, writers
 from orchestrator.abilities.versions.answers import NodeError, answer
 from orchestrator.abilities.versions.backup_snapshot import backup_snapshot_time, end_backup
@@ -35,6 +35,7 @@ from orchestrator.abilities.versions.store import (
 )
 from orchestrator.text.node_parts import PLACES
 from states.abilities.ransomware.incident import kept_versions
+from states.abilities.ransomware.mass_change import marked_versions
 from states.abilities.versions.room import Room, Snapshots
 
 BACKUP_END_SECONDS = 120.0
@@ -147,7 +148,9 @@ class Commands:
         if volume.use.room() is not Room.ENOUGH:
             self._end_backup()
         versions = self.store.list_snapshots()[0]
-        for at in Snapshots(versions, kept_versions(read_incidents(), versions)).in_order_of_loss():
+        incidents = read_incidents()
+        marked = frozenset(marked_versions(read_mass_changes(), incidents, versions, time.time()))
+        for at in Snapshots(versions, kept_versions(incidents, versions), marked=marked).in_order_of_loss():
             if (volume := self.store.read_volume()) is None or volume.use.room() is Room.ENOUGH:
                 break
             self._delete_by_force(at)

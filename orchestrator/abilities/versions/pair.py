@@ -18,6 +18,7 @@ from orchestrator.node_call import ask_each
 from orchestrator.run.job import JobSite
 from orchestrator.run.job_records import require_no_job
 from states.abilities.ransomware.incident import kept_versions
+from states.abilities.ransomware.mass_change import MassChange
 from states.abilities.versions.problems import GuardReport
 from states.abilities.versions.room import Room
 from states.abilities.versions.take import refuse_to_lose_kept
@@ -57,6 +58,11 @@ class VersionedPair:
     def kept(self) -> frozenset[int]:
         """The last versions before ransomware, on any node."""
         return frozenset(at for one in self.reports.values() for at in kept_versions(one.incidents, one.versions))
+
+    @property
+    def marked(self) -> dict[int, MassChange]:
+        """The last versions before mass changes, on any node."""
+        return {at: change for one in self.reports.values() for at, change in one.marked.items()}
 
     def has_room_for(self, written_bytes: int) -> bool:
         """Whether a version can be taken, and so much can be written after it, without any giving way."""

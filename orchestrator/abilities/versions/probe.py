@@ -26,6 +26,7 @@ from states.abilities.versions.problems import (
     VERSIONS_LOST,
     WRITES_STOPPED,
     GuardReport,
+    marked_version_problem,
     missed_version_problems,
     pool_problem,
     stopped_problem,
@@ -81,6 +82,7 @@ async def _ask_versions(question: Question) -> Answer:
     nodes = (question.facts.node(name) for name, answer in answers.items() if answer.report is None)
     found = [
         *version_problems(resource, reports, question.now, config.versions.every_hours),
+        *filter(None, [marked_version_problem(resource, reports, format_utc)]),
         *_missed_versions(question, resource, reports),
         *filter(None, [reach_problem(resource, reports, question.now, config.versions.wanted_seconds, format_utc)]),
         *(unguarded_problem(one.name, is_installed=_has_settings(one)) for one in nodes if one.side(resource).attached),
@@ -110,7 +112,9 @@ async def _ask_stops(question: Question) -> Answer:
     answers = await read_urgent_reports(question.remote.transport, asked)
     reports = [one for one in answers.values() if one is not None]
     incidents = merge_incidents(incident for one in reports for incident in one.incidents)
-    found = filter(None, (ransomware_problem(resource, incidents, format_utc), stopped_problem(resource, reports)))
+    locked_out = {node: one.locked_out if one else frozenset() for node, one in answers.items()}
+    alarm = ransomware_problem(resource, incidents, locked_out, format_utc)
+    found = filter(None, (alarm, stopped_problem(resource, reports)))
     return Answer(found, frozenset([resource] if set(question.running) - answers.keys() or not answers else ()))
 
 

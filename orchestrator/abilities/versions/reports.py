@@ -18,6 +18,7 @@ from orchestrator.remote_command import CommandEffect, builtin_command
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Outcome, Transport
 from states.abilities.ransomware.incident import Incident
+from states.abilities.ransomware.mass_change import MassChange
 from states.abilities.versions.problems import GuardReport, NamedPool
 from states.abilities.versions.room import PoolUse, parse_pool_status
 
@@ -111,5 +112,7 @@ def _parse_report(node: str, text: str) -> GuardReport:
         incidents=tuple(map(Incident.from_json, found.get("incidents", ()))),
         gave_way=tuple((at, when) for at, when in found.get("gave_way", ())),
         writable_bytes=found.get("writable_bytes"),
+        locked_out=frozenset(found.get("locked_out", ())),
+        marked={at: MassChange(*change) for at, change in found.get("marked", ())},
         cut=tuple(found.get("cut", {}).items()),
     )

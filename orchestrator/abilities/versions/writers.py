@@ -52,7 +52,7 @@ def end_writing_sessions(mounts: Sequence[str]) -> list[str]:
     would leave its durable handles, with which the client could go on writing."""
     cut = []
     for process in _smbd_processes():
-        if paths := [path for path in _open_for_writing(process) if is_clients_file(path, mounts)]:
+        if paths := files_open_for_writing(int(process.name), mounts):
             with suppress(ProcessLookupError):
                 os.kill(int(process.name), signal.SIGKILL)
                 cut += paths
@@ -73,11 +73,15 @@ def show_room(writable_bytes: int) -> None:
         replace_file(places.ROOM_FILE, f"{writable_bytes // 1024}\n")
 
 
-def _open_for_writing(process: Path) -> Iterator[str]:
-    for link in process.glob("fd/*"):
-        with suppress(FileNotFoundError, ProcessLookupError):  # it was closed
-            if link.lstat().st_mode & stat.S_IWUSR:
-                yield str(link.readlink())
+def files_open_for_writing(pid: int, mounts: Sequence[str]) -> list[str]:
+    """Return the clients' files that a process has open for writing; none if it has ended."""
+    found = []
+    with suppress(FileNotFoundError, ProcessLookupError):
+        for link in Path(f"/proc/{pid}/fd").iterdir():
+            with suppress(FileNotFoundError, ProcessLookupError):  # it was closed
+                if link.lstat().st_mode & stat.S_IWUSR:
+                    found.append(str(link.readlink()))
+    return [path for path in found if is_clients_file(path, mounts)]
 
 
 def writable_exports(table: str, mounts: Sequence[str]) -> list[tuple[str, str]]:
@@ -97,14 +101,18 @@ def close_exports(mounts: Sequence[str]) -> None:
 
 
 def _serves(mounts: Sequence[str]) -> bool:
-    """Whether this node has one of the mounts. A standby has no clients, but its trials start an smbd."""
     return not mount_points().isdisjoint(mounts)
+
+
+def serves_smb(mounts: Sequence[str]) -> bool:
+    """Whether smbd runs, and this node has one of the mounts. A standby has no clients, but its trials start an smbd."""
+    return _serves(mounts) and any(_smbd_processes())
 
 
 def reload_shares(mounts: Sequence[str]) -> None:
     """Have smbd reload its configuration, if this node serves. A client whose rights have changed has to connect
     again."""
-    if _serves(mounts) and any(_smbd_processes()):
+    if serves_smb(mounts):
         run("smbcontrol", "smbd", "reload-config")
         run("smbcontrol", "smbd", "close-denied-share", "*")
 

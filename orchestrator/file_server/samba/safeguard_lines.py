@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from orchestrator.config.share import HIDDEN_FOLDERS
-from orchestrator.file_server.flusher.on_node.reports import AUDITED_OPERATIONS, MARK, UNFLUSHED
+from orchestrator.file_server.flusher.on_node.reports import MARK, UNFLUSHED
 
 MODULES = ("fileid", "full_audit", "syncops")
 SAFEGUARD = re.compile(
@@ -16,13 +16,13 @@ SAFEGUARD = re.compile(
     r"|socket options = .*TCP_USER_TIMEOUT=\d+"
     r"|include = \S+/(audit|flusher|ransomware)/\S+"
 )
-FEWER_OPERATIONS = f"full_audit:success = {' '.join(AUDITED_OPERATIONS)}"
+OUR_OPERATIONS = "full_audit:success = create_file renameat unlinkat"
 
 
 def lacks_only_safeguards(wanted: str, found: str) -> bool:
     """Both are texts of the file with the shares."""
     wants, has = set(_settings(wanted)), set(_settings(found))
-    is_kept = all(line == FEWER_OPERATIONS and "full_audit:" in wanted for _, line in has - wants)
+    is_kept = all(line.startswith(OUR_OPERATIONS) and f"{MARK}|" in wanted for _, line in has - wants)
     return is_kept and all(SAFEGUARD.fullmatch(line) for _, line in wants - has)
 
 

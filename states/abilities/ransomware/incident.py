@@ -28,6 +28,16 @@ class Client:
         """What is watched and locked out: the user at every machine, or else the machine."""
         return f"user {self.user.lower()}" if self.is_known else f"machine {self.address}"
 
+    def is_called(self, name: str) -> bool:
+        """Whether the owner means this client by a user's name, or by a machine's name or address."""
+        names = (self.user,) if self.is_known else (self.address, self.machine)
+        return name.lower() in (one.lower() for one in names if one)
+
+    @property
+    def name(self) -> str:
+        """What the owner types for this client."""
+        return self.user if self.is_known else self.address
+
     def __str__(self) -> str:
         return f"{self.user} at {self.machine} ({self.address})" if self.machine else f"{self.user} at {self.address}"
 
@@ -44,7 +54,7 @@ class Touch(NamedTuple):
 class Incident:
     """`began_at`: the files were still good then. `node`: the one that has noticed it. `client`: None if a comparison
     with a version has found the damage. `count`: of the files that were seen damaged. `touches`: all that the client
-    has done since it began."""
+    has done since it began. `cut`: the files that it still had open for writing when it was disconnected."""
 
     name: str
     noticed_at: float
@@ -57,6 +67,7 @@ class Incident:
     restored_at: float = 0.0
     ended_at: float = 0.0
     is_false_alarm: bool = False
+    cut: tuple[str, ...] = ()
 
     @property
     def is_undecided(self) -> bool:
@@ -78,6 +89,7 @@ class Incident:
             restored_at=max(self.restored_at, other.restored_at),
             ended_at=max(self.ended_at, other.ended_at),
             is_false_alarm=self.is_false_alarm or other.is_false_alarm,
+            cut=tuple(sorted({*self.cut, *other.cut})),
         )
 
     def to_json(self) -> dict[str, Any]:
@@ -99,6 +111,7 @@ class Incident:
             float(found["restored_at"]),
             float(found["ended_at"]),
             bool(found["is_false_alarm"]),
+            tuple(found.get("cut", ())),
         )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 
 from states.abilities.ransomware.incident import Incident, distinct_incidents
 from states.model.problem import Problem, ProblemKind, Severity
@@ -18,11 +18,19 @@ def describe_incident(incident: Incident, format_time: Callable[[float], str]) -
     files = f"at least {incident.count} files{example}"
     if incident.client is None:
         return f"a comparison on {incident.node} has found {files}, damaged since {format_time(incident.began_at)}"
-    return f"{incident.client} has damaged {files}, and was stopped at {format_time(incident.noticed_at)}"
+    return f"{incident.client} has damaged {files}, and was noticed at {format_time(incident.noticed_at)}"
+
+
+def nodes_that_admit(incident: Incident, locked_out: Mapping[str, Collection[str]]) -> list[str]:
+    """Return the nodes on which the lock-out is not seen to hold. `locked_out`: the keys of the clients, by node."""
+    return [node for node, keys in locked_out.items() if incident.client and incident.client.key not in keys]
 
 
 def ransomware_problem(
-    resource: str, incidents: Sequence[Incident], format_time: Callable[[float], str]
+    resource: str,
+    incidents: Sequence[Incident],
+    locked_out: Mapping[str, Collection[str]],
+    format_time: Callable[[float], str],
 ) -> Problem | None:
     """Return the one alarm for all incidents that have not ended."""
     standing = [one for one in incidents if not one.ended_at]
@@ -36,7 +44,9 @@ def ransomware_problem(
         what = "the damaged files are restored, and the user who damaged them is still locked out"
         return Problem(RANSOMWARE, resource, what, seen, advice, Severity.WARNING)
     if all(one.client for one in undecided):
-        what, task_words = "a client has made files unreadable, and is locked out", "disconnect that machine"
+        open_on = " and ".join(sorted({node for one in undecided for node in nodes_that_admit(one, locked_out)}))
+        state = f"is not yet locked out on {open_on}" if open_on else "is locked out"
+        what, task_words = f"a client has made files unreadable, and {state}", "disconnect that machine"
     else:
         what = "files have been made unreadable, and whatever does that is not stopped"
         task_words = "find the machine that does it, and disconnect it. It may be an NFS client"

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from attrs import evolve, frozen
+from attrs import Factory, evolve, frozen
 
 from states.abilities.ransomware.incident import Incident
+from states.abilities.ransomware.mass_change import MassChange
 from states.abilities.versions.layout import holds_versions
 from states.abilities.versions.room import DAY_SECONDS, PoolUse, Room
 from states.abilities.versions.schedule import HOUR_SECONDS
@@ -22,7 +23,15 @@ AUDIT_FAILED = ProblemKind("audit-failed", Severity.WARNING)
 VERSIONS_LOST = ProblemKind("versions-lost", Severity.WARNING)
 VERSIONS_UNGUARDED = ProblemKind("versions-unguarded", Severity.WARNING)
 NO_NEW_VERSIONS = ProblemKind("no-new-versions", Severity.WARNING)
-VERSION_KINDS = (AUDIT_FAILED, VERSIONS_LOST, VERSIONS_UNGUARDED, NO_NEW_VERSIONS, THIN_POOL_INACTIVE)
+MARKED_VERSION_AT_RISK = ProblemKind("marked-version-at-risk", Severity.WARNING, is_private=True)
+VERSION_KINDS = (
+    AUDIT_FAILED,
+    MARKED_VERSION_AT_RISK,
+    VERSIONS_LOST,
+    VERSIONS_UNGUARDED,
+    NO_NEW_VERSIONS,
+    THIN_POOL_INACTIVE,
+)
 
 NEARLY_FULL_PERCENT, FULL_PERCENT = 85, 97
 LARGE_POOL_BYTES = 1 << 40
@@ -50,7 +59,8 @@ class GuardReport:
     `is_inactive`: the volume is missing, so it is not known whether it is thin. `incidents`: those that have not
     ended. `gave_way`: versions that were deleted before they had expired, each with when. `writable_bytes`: before
     writes are stopped; None if no stop is ahead. `cut`: the files that were open for writing at a stop, each with its
-    writer or ""."""
+    writer or "". `locked_out`: the keys of the clients that Samba is seen to refuse. `marked`: the last versions before
+    mass changes."""
 
     node: str
     pool: NamedPool | None = None
@@ -69,6 +79,8 @@ class GuardReport:
     gave_way: tuple[tuple[int, int], ...] = ()
     writable_bytes: int | None = None
     cut: tuple[tuple[str, str], ...] = ()
+    locked_out: frozenset[str] = frozenset()
+    marked: Mapping[int, MassChange] = Factory(dict)
 
     @property
     def holds_versions(self) -> bool:
@@ -162,6 +174,22 @@ def version_problems(resource: str, reports: Sequence[GuardReport], now: float, 
     if failed is not None and is_late and stopped is None and all(one.holds_versions for one in reports):
         advice = Advice("to try it now", orchestrate_command("versions", "take"))
         yield Problem(NO_NEW_VERSIONS, resource, _describe_lateness(lasts, now), failed.take_failure, advice)
+
+
+def marked_version_problem(
+    resource: str, reports: Sequence[GuardReport], format_time: Callable[[float], str]
+) -> Problem | None:
+    """Return the problem that the last version before a mass change will give way if clients write on."""
+    low = (one for one in reports if one.pool and not one.pool.use.is_broken and one.pool.use.room() >= Room.LOW)
+    marked = {at: change for one in low for at, change in one.marked.items()}
+    if not marked:
+        return None
+    what = "the pool is nearly full, so the last version before many files were changed or deleted will give way"
+    at, change = min(marked.items())
+    seen = f"that is the version of {format_time(at)}, and {change.client or 'a client'} made the change"
+    return Problem(
+        MARKED_VERSION_AT_RISK, resource, what, seen, advise_decision("check those files", "marked-version-at-risk")
+    )
 
 
 def missed_version_problems(

@@ -109,22 +109,28 @@ def parse_pool_status(sectors: int, status: str) -> PoolUse:
 @frozen
 class Snapshots:
     """What takes room in a pool. `kept`: the last versions before ransomware. `in_use`: by a restore. `expired`: they
-    only wait for a quiet moment. `backup_at`: when a running backup has taken its snapshot."""
+    only wait for a quiet moment. `backup_at`: when a running backup has taken its snapshot. `marked`: the last
+    versions before mass changes."""
 
     versions: Sequence[int]
     kept: frozenset[int] = frozenset()
     in_use: int | None = None
     expired: frozenset[int] = frozenset()
     backup_at: int | None = None
+    marked: frozenset[int] = frozenset()
 
     def in_order_of_loss(self) -> list[int]:
         """Return the versions in the order in which they give way. The oldest one holds the most that no other has."""
-        return sorted(self.versions, key=lambda at: (at in self.kept, at == self.in_use, at not in self.expired, at))
+        return sorted(
+            self.versions,
+            key=lambda at: (at in self.kept, at == self.in_use, at in self.marked, at not in self.expired, at),
+        )
 
     def unprotected(self, now: float, protect_days: int) -> list[int]:
         """Return those that go when room is LOW, in their order. The newest version is protected at any age. One from a
         wrong clock is not the newest."""
-        needed = {*self.kept, self.in_use, max((at for at in self.versions if at <= now), default=None)}
+        newest = max((at for at in self.versions if at <= now), default=None)
+        needed = {*self.kept, *self.marked, self.in_use, newest}
         old = (at for at in self.in_order_of_loss() if at in self.expired or now - at > protect_days * DAY_SECONDS)
         return [at for at in old if at not in needed]
 

@@ -15,17 +15,20 @@ from orchestrator.file_server.flusher.on_node.keeper import Keeper
 
 MOST_SPOOLED_BYTES = 16 << 20
 """The spool is in memory. Its reader frees what it has read."""
+INDENT = b"  "
+"""Samba writes it before each line of a message, and not before the line with the time."""
 
 
 @dataclass
 class _Process:
     """`opened_at`, `writes_to`: see `Change`. `handle`: of its newest descriptor for the log.
-    `flushed`: its last report, if that has waited for a flush."""
+    `flushed`: its last report, if that has waited for a flush. `was_spooled`: of its last report."""
 
     opened_at: float
     writes_to: str | None = None
     handle: int | None = None
     flushed: reports.Report | None = None
+    was_spooled: bool = False
 
 
 class ReportListener:
@@ -60,12 +63,15 @@ class ReportListener:
     def written(self, pid: int, data: bytes, release: Release) -> None:
         """An smbd reports what it has done for a client."""
         report = reports.parse_report(os.fsdecode(data))
+        process = self._process(pid)
         if report is None:
+            if process.was_spooled and data.startswith(INDENT):
+                _spool(f"{reports.CONTINUED}{pid}|".encode() + data.removeprefix(INDENT))
             release()
             return
-        if self._keeper.settings.audits and report.operation in reports.AUDITED_OPERATIONS:
+        process.was_spooled = self._keeper.settings.audits and report.operation in reports.AUDITED_OPERATIONS
+        if process.was_spooled:
             _spool(data)
-        process = self._process(pid)
         if report.access & reports.RIGHT_TO_SET_ACL:
             process.opened_at = time.time()
         if report.operation == "create_file":

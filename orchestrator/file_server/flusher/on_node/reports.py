@@ -10,10 +10,13 @@ UNFLUSHED = "[unflushed] "
 """Stands before the mark for a share whose changes need no flush."""
 UNPROVEN = "?"
 """Stands before a user's name that the client has only claimed. With `force user`, Samba has no other."""
-AUDITED_OPERATIONS = ("create_file", "renameat", "unlinkat")
-NAME_OPERATIONS = (*AUDITED_OPERATIONS, "linkat", "symlinkat")
+CONTINUED = f"{MARK}+"
+"""Stands before a process and the rest of a name that has a line break."""
+WRITE_OPERATIONS = ("pwrite", "pwrite_recv", "ftruncate")
+AUDITED_OPERATIONS = ("create_file", "renameat", "unlinkat", *WRITE_OPERATIONS)
+NAME_OPERATIONS = ("create_file", "renameat", "unlinkat", "linkat", "symlinkat")
 INODE_OPERATIONS = ("fset_nt_acl", "fntimes", "fsetxattr", "fremovexattr")
-OPERATIONS = (*NAME_OPERATIONS, *INODE_OPERATIONS)
+OPERATIONS = (*NAME_OPERATIONS, *INODE_OPERATIONS, *WRITE_OPERATIONS)
 """Samba has these names from 4.15 on. A new folder is reported by create_file, too."""
 LINE = re.compile(
     rf"(?P<unflushed>{re.escape(UNFLUSHED)})?{MARK}\|\d+\|[^|]*\|[^|]+\|[^|]*\|(?P<operation>\w+)\|ok\|"
@@ -63,7 +66,7 @@ def parse_report(text: str) -> Report | None:
 
 def needs_flush(report: Report, *, has_dirsync: bool) -> bool:
     """Whether the client would otherwise be told of a change that is not on the disks."""
-    if not report.is_flushed or report.only_opens:
+    if not report.is_flushed or report.only_opens or report.operation in WRITE_OPERATIONS:
         return False
     if report.operation in NAME_OPERATIONS:
         return not has_dirsync
