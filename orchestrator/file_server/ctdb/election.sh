@@ -2,11 +2,11 @@
 # No command of ctdb starts an election. So this sends the message with which one node tells another of an election: "the leader is unknown".
 # The cluster lock still decides. A node that holds it keeps it, and a node that cannot get it does not lead.
 # Without python3, or with a ctdb that does not know the message, the time-out starts the election.
-CTDB_SOCKET_FILE=/run/ctdb/ctdbd.socket
+CTDB_SOCKET=/run/ctdb/ctdbd.socket
 
 call_election() {
-	[ -S $CTDB_SOCKET_FILE ] && command -v python3 >/dev/null || return 0
-	timeout -k 1 10 python3 -IS - $CTDB_SOCKET_FILE <<'END'
+	[ -S $CTDB_SOCKET ] && command -v python3 >/dev/null || return 0
+	timeout -k 1 10 python3 -IS - $CTDB_SOCKET <<'END'
 import socket, struct, sys
 MAGIC, VERSION, MESSAGE, THIS_NODE = 0x43544442, 1, 5, 0xF0000001
 ABOUT_LEADER, UNKNOWN = 0xF101000000000000, 0xFFFFFFFF

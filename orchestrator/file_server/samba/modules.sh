@@ -6,14 +6,14 @@
 share_modules() {
 	local plain shown options wanted
 	plain=$1.plain; shift
-	grep -v 'vfs objects = fileid$' $SHARES >$SHARES.plain
-	{ grep -v 'include = /etc/samba/orchestrate[.]' "$conf"; printf '\n[global]\n\tinclude = %s.plain\n' $SHARES; } >"$plain"
+	grep -v 'vfs objects = fileid$' "$SHARES" >"$SHARES.plain"
+	{ grep -v 'include = /etc/samba/orchestrate[.]' "$conf"; printf '\n[global]\n\tinclude = %s.plain\n' "$SHARES"; } >"$plain"
 	shown=$(testparm -s "$plain" 2>/dev/null)
 	case "$? $shown" in
 	[01]' '*'[global]'*) ;; # 1: it has complaints, too
 	*) # without the list two nodes may serve a share without fileid
 		{ printf 'testparm does not list the shares\n'; samba_reads "$plain"; } >&2
-		rm -f $SHARES.plain "$plain"
+		rm -f "$SHARES.plain" "$plain"
 		return 1 ;;
 	esac
 	printf '# written by orchestrate whenever it starts smbd: our modules around those that smb.conf gives to each share\n'
@@ -21,11 +21,11 @@ share_modules() {
 		options=$(printf '%s\n' "$shown" | options_of_modules "$share") wanted=$modules
 		case $options in *'full_audit:prefix = '*'orchestrate|'*) has_module "$wanted" full_audit || wanted="full_audit $wanted" ;; esac
 		case $options in *'syncops:onmeta = no'*) has_module "$wanted" syncops || wanted="${wanted% } syncops" ;; esac
-		has_module "$wanted" fileid || ! grep -q 'clustering = yes$' $SHARES || wanted="fileid $wanted"
+		has_module "$wanted" fileid || ! grep -q 'clustering = yes$' "$SHARES" || wanted="fileid $wanted"
 		[ "$wanted" = "$modules" ] || printf '\n[%s]\n\tvfs objects = %s\n%s' "$share" "${wanted% }" "${options:+$options
 }"
 	done
-	rm -f $SHARES.plain "$plain"
+	rm -f "$SHARES.plain" "$plain"
 }
 has_module() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac; } # LIST NAME
 options_of_modules() { # SHARE, of what `testparm -s` prints. Samba forgets a share's options with a colon when its section begins again

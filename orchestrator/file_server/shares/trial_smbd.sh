@@ -16,7 +16,7 @@ done
 
 # One client for all, because two processes for each share take long. If a share fails here, each one gets a client and a log of its own.
 all_open() { # [NAME PATH]...
-	local count=$(($# / 2)) commands=''
+	local count="$(($# / 2))" commands='' said
 	while [ $# -ge 2 ]; do
 		case $1 in *[\"\;]*) return 1 ;; esac # smbclient cannot quote these
 		commands="${commands}tcon \"$1\";"
