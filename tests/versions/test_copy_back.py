@@ -24,11 +24,15 @@ class NoRoomError(Exception):
 @define
 class Room:
     calls_left: int = 10**9
+    is_roomy: bool = True
 
     def before_writing(self, count):
         self.calls_left -= 1
         if self.calls_left < 0:
             raise NoRoomError
+
+    def has_plenty(self):
+        return self.is_roomy
 
     def after_freeing(self, count):
         assert count >= 0
@@ -168,3 +172,27 @@ def test_only_the_blocks_that_differ_are_written(old, now):
         work.write_in_place(one, other, Room())
     assert work.changes.written_bytes == 2 * BLOCK_BYTES
     assert described(now) == described(old)
+
+
+@pytest.mark.parametrize("by_rename", [False, True])
+@pytest.mark.parametrize(("is_roomy", "moment"), [(True, "before"), (True, "during"), (False, "before")])
+def test_a_save_during_a_restore_is_not_overwritten(old, now, is_roomy, moment, by_rename):
+    restore(old, now)
+    file, saves = now / "share/deep/er/private", []
+    file.write_text("damaged")
+
+    def save():
+        if not saves:
+            saves.append(file.with_name("new") if by_rename else file)
+            while saves[0].write_text("saved meanwhile") and saves[0].stat().st_ctime <= copier.began_at:
+                pass  # the kernel's clock for files is coarse
+            saves[0].rename(file)
+
+    room = Room(is_roomy=is_roomy)
+    with opened(str(old), os.O_RDONLY) as old_top, opened(str(now), os.O_RDONLY) as top:
+        copier = CopyBack(
+            old_top, top, False, room, lambda so_far: (moment == "before" or so_far.written_bytes) and save()
+        )
+        changes = copier.run(*[("share", "deep", "er", "private")] * 2)
+    assert changes.listed == [("failed", "share/deep/er/private", "somebody has saved it since the restore began")]
+    assert (file.read_text(), list(file.parent.iterdir())) == ("saved meanwhile", [file])

@@ -193,18 +193,6 @@ def test_a_file_that_has_become_a_folder_is_named_with_its_reason(office):
     assert restore("office", "--yes").output.count("another kind of file") == 2
 
 
-def test_a_node_with_an_earlier_program_gets_a_request_that_it_knows(office, monkeypatch):
-    today = on_node.Commands.restore
-
-    def earlier(self, mount, at, source, target, deletes, writes):
-        result = today(self, mount, at, source, target, deletes, writes)
-        return {key: result[key] for key in ("counts", "listed", "written_bytes", "seen")}
-
-    monkeypatch.setattr(on_node.Commands, "restore", earlier)
-    (office.old / "deleted").write_text("back")
-    assert restore("office", "--yes").return_value == 0
-
-
 @pytest.mark.parametrize("more", [(), ("--delete",)])
 def test_a_file_does_not_replace_the_folder_that_it_was_meant_to_go_into(office, more):
     (office.now / "Rettung").mkdir()

@@ -1,16 +1,19 @@
 """Makes files what they were in a version, with their owners, ACLs, other attributes and times. Runs on a node, as root.
 
 Clients may change any name at any moment. So each folder is opened from the one above it, and never through a link.
-A file that has kept its inode gets only the blocks that differ. Those were written after the version, so they take no
-new room in the pool. A file gets its time last, so one that was cut short is found again by the next run.
+A changed file is written under another name, which then replaces it, unless somebody has saved it meanwhile. A large
+file, one with several names, and each file in a full pool gets only the blocks that differ. Those were written after the
+version, so they take no new room. A file gets its time last, so one that was cut short is found again by the next run.
 """
 
 from __future__ import annotations
 
 import errno
+import hashlib
 import os
 import stat
 import threading
+import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, nullcontext
@@ -26,6 +29,11 @@ PIECE_BYTES, BLOCK_BYTES = 1 << 20, 64 << 10
 MOST_LISTED = 1000
 THREADS, SMALL_FILE_BYTES = 32, 128 << 10
 """Only small files are written side by side, so that little is under way when the pool's room ends."""
+MOST_COPIED_BYTES = 16 << 20
+"""A larger file is rewritten in place."""
+CLOCKS_DIFFER_SECONDS = 60
+"""A ctime that is further ahead is from a wrong clock."""
+SAVED_MEANWHILE = "somebody has saved it since the restore began"
 _COUNTING = threading.Lock()
 FATAL_ERRORS = (errno.ENOSPC, errno.EIO, errno.EROFS)
 """They would hit every further file, too."""
@@ -40,6 +48,9 @@ class RoomWatch(Protocol):
 
     def before_writing(self, count: int) -> None:
         """Raises an error if the pool has no room for so many bytes."""
+
+    def has_plenty(self) -> bool:
+        """Whether files can be copied, and no version has to give way for that."""
 
     def after_freeing(self, count: int) -> None:
         """Note that so many bytes have become free in the file system, and can be given back to the pool."""
@@ -130,7 +141,7 @@ class CopyBack:
     """Restores files from a version into the mounted file system. `old_top`, `top`: the open top folders of the version
     and of the mount. `deletes`: also delete what the version lacks. `room`: None to change nothing, and only count the
     changes. `only_adds`: overwrite nothing, because no version would keep it. `holder_of`: returns who has a
-    path open, or "".
+    path open, or "". `began_at`: a file that has changed later is left alone, because no version has that change.
     """
 
     old_top: int
@@ -141,7 +152,9 @@ class CopyBack:
     only_adds: bool = False
     holder_of: Callable[[str], str] = lambda _: ""
     changes: Changes = Factory(Changes)
+    began_at: float = Factory(time.time)
     _first_names: dict[int, Names] = Factory(dict)  # of files with several names, by their inode in the version
+    _unlinked: set[int] = Factory(set)  # inodes that have lost one of several names
     _threads: SideBySide = Factory(lambda self: SideBySide(THREADS if self.room else 0), takes_self=True)
     _one_at_a_time: threading.Lock = Factory(threading.Lock)
 
@@ -260,11 +273,15 @@ class CopyBack:
             for inner in self._names_in(folder) if folder is not None else ():
                 self._delete(folder or 0, inner, (*names, inner))
             self._before_overwriting(names if folder is None else ())
+            if folder is None and (found := status_of(above, name)) is not None:
+                self._require_unsaved(found)
             self._remove_name(above, name)
             self.changes.add(DELETED, names)
 
     def _remove_name(self, folder: int, name: str) -> None:
         if self.room is not None and (found := status_of(folder, name)) is not None:
+            if found.st_nlink > 1:
+                self._unlinked.add(found.st_ino)
             (os.rmdir if stat.S_ISDIR(found.st_mode) else os.unlink)(name, dir_fd=folder)
             self.room.after_freeing(found.st_blocks * 512)
 
@@ -346,7 +363,7 @@ class CopyBack:
             return
         with ExitStack() as stack:
             old = stack.enter_context(opened(old_name, READ, old_above))
-            was, file = os.fstat(old), None
+            was, file, copies = os.fstat(old), None, False
             if now is not None:
                 file = stack.enter_context(opened(names[-1], os.O_RDWR | READ if self.room else READ, above))
                 found = os.fstat(file)
@@ -358,8 +375,11 @@ class CopyBack:
                 if is_alike and not any(_differing_runs(old, file)):
                     return
                 self._before_overwriting(names)
+                self._require_unsaved(found)
                 # whoever has put another file here may still have it open, and must not get the old content through it
-                if (was.st_ino, was.st_uid) != (found.st_ino, found.st_uid) or found.st_nlink > was.st_nlink:
+                is_another = (was.st_ino, was.st_uid) != (found.st_ino, found.st_uid) or found.st_nlink > was.st_nlink
+                copies = (is_another or found.st_nlink == 1) and self._has_room_for_copy(was.st_size)
+                if is_another or copies:
                     stack.close()
                     old, file = stack.enter_context(opened(old_name, READ, old_above)), None
             if self.room is None:
@@ -367,12 +387,46 @@ class CopyBack:
                 self.changes.written_bytes += (
                     was.st_blocks * 512 if file is None else sum(len(data) for _, data in runs)
                 )
+            elif now is not None and copies:
+                self._replace(old, above or 0, now, names, self.room)
             else:
                 if file is None and above is not None:
-                    self._remove_name(above, names[-1])
+                    if now is not None:
+                        self._remove_name(above, names[-1])
                     file = stack.enter_context(opened(names[-1], os.O_RDWR | os.O_CREAT | os.O_EXCL, above))
                 self.write_in_place(old, file or 0, self.room)
         self.changes.add(NEW if now is None else CHANGED, names)
+
+    def _has_room_for_copy(self, size: int) -> bool:
+        if self.room is None or size > MOST_COPIED_BYTES:
+            return False
+        free = os.fstatvfs(self.top)
+        return free.f_bavail * free.f_frsize > THREADS * size + MOST_COPIED_BYTES and self.room.has_plenty()
+
+    def _require_unsaved(self, found: os.stat_result) -> None:
+        """Our own removal of another name also changes the ctime of a file."""
+        is_later = self.began_at < found.st_ctime < time.time() + CLOCKS_DIFFER_SECONDS
+        if self.room is not None and is_later and found.st_ino not in self._unlinked:
+            raise FileExistsError(errno.EEXIST, SAVED_MEANWHILE)
+
+    def _replace(self, old: int, above: int, now: os.stat_result, names: Names, room: RoomWatch) -> None:
+        """The name of the copy is the same in each run, so the next one removes what a killed one has left."""
+        name = names[-1]
+        copy = f".restoring-{hashlib.sha256(os.fsencode(name)).hexdigest()[:16]}"
+        self._remove_name(above, copy)
+        try:
+            with opened(copy, os.O_RDWR | os.O_CREAT | os.O_EXCL, above) as file:
+                self.write_in_place(old, file, room)
+                os.fsync(file)
+            self._before_overwriting(names)
+            if (last := status_of(above, name)) is not None and not _is_untouched(now, last):
+                raise FileExistsError(errno.EEXIST, SAVED_MEANWHILE)
+            if now.st_nlink > 1:
+                self._unlinked.add(now.st_ino)
+            os.rename(copy, name, src_dir_fd=above, dst_dir_fd=above)
+            room.after_freeing(now.st_blocks * 512)
+        finally:
+            self._remove_name(above, copy)
 
     def write_in_place(self, old: int, file: int, room: RoomWatch) -> None:
         """Give the open `file` the content, rights and times of the open file `old`. Only blocks that differ are

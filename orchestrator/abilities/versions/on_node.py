@@ -96,9 +96,10 @@ class Commands:
         deletes: bool,
         writes: bool,
         only_adds: bool = False,
+        kept_at: int | None = None,
     ) -> object:
         """Restore `source` from the version `at` to `target`, and return the changes. Without `writes`, the changes are
-        only counted. The program of an earlier release knows no `only_adds`."""
+        only counted. `kept_at`: when a version was taken for this restore. Files that were saved later are spared."""
         path, old_path = self._mount(mount).path, str(places.version_folder(mount, at))
         with restoring(at) as on_progress, ExitStack() as stack:
             if old_path not in mount_points():
@@ -107,15 +108,16 @@ class Commands:
             old_top, top = (stack.enter_context(opened(one, FOLDER)) for one in (old_path, path))
             room = PoolWatch(self.store, path) if writes else None
             copier = CopyBack(old_top, top, deletes, room, on_progress, only_adds, FileHolders(path).holder_of)
+            copier.began_at = min(kept_at or copier.began_at, copier.began_at)
             changes = copier.run(tuple(source), tuple(target))
         if writes:
             run("sync", "-f", path)
-        return {**changes_to_json(changes), "knows_only_adds": True}
+        return changes_to_json(changes)
 
     def uninstall(self) -> None:
         """Let all clients write, and remove the records of the guard, which has ended. The audit log stays."""
-        if ransomware_places.FOLDER.exists():
-            shutil.rmtree(ransomware_places.FOLDER)
+        for folder in filter(Path.exists, ransomware_places.lock_out_folders()):
+            shutil.rmtree(folder)
         for path in (places.GAVE_WAY_FILE, places.READINGS_FILE, places.ROOM_FILE, Path(PLACES["FREE_ROOM_PROGRAM"])):
             path.unlink(missing_ok=True)
         self.let_writes_go_on()

@@ -67,8 +67,12 @@ class RestoreRequest:
         node, newer, done = pair.serving_node(self.at), [at for at in pair.versions if at > self.at], Changes()
         newer = [at for at in newer if at not in pair.kept]
 
+        # clients have gone on working since the plan, and no version keeps that work
+        spares: dict[str, int] = {"only_adds": not destroys(plan)}
+
         async def keep_present() -> None:
             if taken := await take_version(site, settings, pair.facts):
+                spares["kept_at"] = taken.at
                 site.watch.show_message(f"The files as they are now stay in the version of {format_time(taken.at)}.")
 
         def on_progress(so_far: Changes) -> None:
@@ -77,9 +81,7 @@ class RestoreRequest:
 
         async def copy_back() -> None:
             running.leaves_work = True
-            # clients have gone on working since the plan, and no version keeps that work
-            more = {"only_adds": True} if plan.get("knows_only_adds") and not destroys(plan) else {}
-            done.update(await self._call(pair, on_progress, writes=True, **more))
+            done.update(await self._call(pair, on_progress, writes=True, **spares))
 
         works = {
             "delete_newer": RowWork(node, partial(pair.on_each, "delete versions", "delete", versions=newer)),
@@ -100,7 +102,7 @@ class RestoreRequest:
         return error
 
     async def _call(
-        self, pair: VersionedPair, progress: Callable[[dict[str, int]], None], *, writes: bool, **more: bool
+        self, pair: VersionedPair, progress: Callable[[dict[str, int]], None], *, writes: bool, **more: int
     ) -> Changes:
         changes: Changes = await run_on_node(
             pair.remote.transport,

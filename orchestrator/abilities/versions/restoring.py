@@ -14,7 +14,7 @@ from attrs import Factory, asdict, define
 
 from orchestrator.abilities.versions import places
 from orchestrator.abilities.versions.answers import NodeError, say
-from orchestrator.abilities.versions.copy_back import Changes
+from orchestrator.abilities.versions.copy_back import MOST_COPIED_BYTES, Changes
 from orchestrator.abilities.versions.store import VersionStore, run, unwritten_bytes
 from states.abilities.versions.room import MIB, Room
 
@@ -36,12 +36,18 @@ class PoolWatch:
     _trim_below_bytes: int | None = None
     _unasked_bytes: int = ASK_POOL_BYTES
     _freed_bytes: int = 0
+    _has_plenty: bool = False
     _lock: threading.Lock = Factory(threading.Lock)
 
     def after_freeing(self, count: int) -> None:
         """See RoomWatch."""
         with self._lock:
             self._freed_bytes += count
+
+    def has_plenty(self) -> bool:
+        """See RoomWatch."""
+        self.before_writing(0)
+        return self._has_plenty
 
     def before_writing(self, count: int) -> None:
         """See RoomWatch."""
@@ -69,6 +75,7 @@ class PoolWatch:
 
     def _spare_bytes(self) -> int:
         volume = self.store.read_volume()
+        self._has_plenty = volume is not None and volume.use.room(unwritten_bytes() + MOST_COPIED_BYTES) is Room.ENOUGH
         if volume is None or volume.use.room() is Room.LAST:
             return 0
         return volume.use.bytes_above(Room.LAST) - RESERVE_BYTES
