@@ -10,14 +10,14 @@ import gc
 import math
 import signal
 import socket
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import anyio
 from anyio.abc import TaskGroup
-from attrs import define, field
+from attrs import define, evolve, field
 
 from orchestrator.abilities.history.recorder import HistoryRecorder
 from orchestrator.abilities.history.standby import StandbyHistory
@@ -476,9 +476,8 @@ class SupervisorDaemon:
                 await anyio.sleep(RETRY_SECONDS)
 
     def _restart_http_if_changed(self, group: TaskGroup) -> None:
-        """Serve the page, /metrics, /healthz and /readyz of all clusters, as the first cluster that has an address
-        says."""
-        first = next((config for config in self._configs.values() if config.supervise.listen), None)
+        """Serve the page, /metrics, /healthz and /readyz of all clusters, as `config_of_page` says."""
+        first = config_of_page(list(self._configs.values()))
         wanted = (first.supervise.listen, first.supervise.page, first.path) if first is not None else None
         if wanted != self._listens:
             if self._pages is not None:
@@ -497,6 +496,16 @@ class SupervisorDaemon:
             await HttpServer(
                 config.supervise.listen, self._board, self.clock, self.log, site, doorman.tls_context_factory
             ).run()
+
+
+def config_of_page(configs: Sequence[Config]) -> Config | None:
+    """Return the configuration by which the one page of all clusters is served; None if none has an address. A file
+    with a password comes first, so that another file in the folder cannot open the page."""
+    address = next((one.supervise.listen for one in configs if one.supervise.listen), "")
+    if not address:
+        return None
+    chosen = max(configs, key=lambda one: (bool(one.supervise.page.token_file), bool(one.supervise.page.certificate)))
+    return evolve(chosen, supervise=evolve(chosen.supervise, listen=chosen.supervise.listen or address))
 
 
 def freeze_startup_objects() -> None:

@@ -1,0 +1,17 @@
+"""Which file of a folder decides how the one page is protected."""
+
+from attrs import evolve
+
+from orchestrator.config.supervise import PageSection
+from orchestrator.supervisor.daemon import config_of_page
+from tests.support.stack_cluster import loaded
+
+
+def test_a_password_counts_whichever_file_has_it(tmp_path):
+    plain, page = loaded(tmp_path), PageSection("token", "certificate.pem")
+    guarded = evolve(plain, path=tmp_path / "z/z.toml", supervise=evolve(plain.supervise, listen="", page=page))
+    for configs in ([plain, guarded], [guarded, plain]):
+        chosen = config_of_page(configs)
+        assert (chosen.supervise.page, chosen.path) == (page, guarded.path)
+        assert chosen.supervise.listen == plain.supervise.listen
+    assert config_of_page([guarded]) is None
