@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import sys
 from functools import partial
 from pathlib import Path
 
@@ -63,7 +62,7 @@ def join(
     seen = anyio.run(_find_joining_node, config, serving)
     opened = [name for name, share in config.share.items() if admits_every_user(share) and not is_joined(wanted, seen)]
     exposure = f"every account of {config.domain.realm}, also of a computer, can open these shares: {', '.join(opened)}"
-    if opened and not yes and sys.stdin.isatty():
+    if opened and not yes:
         confirm_or_abort(f"After the join, {exposure}. To avoid that, name their users in cluster.toml first. Go on?")
     request = None
     if not is_trusted(wanted, seen):

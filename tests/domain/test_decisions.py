@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
+from importlib import import_module
 from unittest import mock
 
 import anyio
 import pytest
 from attrs import evolve
+from click.testing import CliRunner
 
 from orchestrator.errors import ConfigError, StepFailedError
 from orchestrator.file_server.domain.membership import JoinRequest, join_domain
@@ -20,6 +23,7 @@ from tests.domain.domain_support import SERVICE, SHARE
 from tests.layers.ctdb.pair_support import PLAIN, with_ctdb
 from tests.support.stack_cluster import loaded
 
+cli = import_module("orchestrator.cli.domain")
 MEMBER = {"realm": "AD.EXAMPLE.COM", "backend": "rid", "ids": "1000000-1999999"}
 
 
@@ -82,3 +86,13 @@ def test_the_owner_is_not_sent_to_the_log_of_a_node_that_is_gone(tmp_path):
     gone = mock.Mock(run=mock.AsyncMock(return_value=CommandNotSent(TransportFailure.UNREACHABLE, "no route")))
     _, (problem,) = anyio.run(DomainNodes(config, gone, {config.node_names[0]: True}).look)
     assert problem.advice.first.kind is ManualTaskKind.MAKE_REACHABLE
+
+
+def test_a_script_needs_yes_to_open_a_share_to_the_whole_domain(tmp_path, monkeypatch):
+    (tmp_path / "cluster.toml").write_text(SERVICE + '\n[share.everybody]\nwrite = ["*"]\n')
+    for name in ("connect_and_look_at_nodes", "_find_joining_node"):
+        monkeypatch.setattr(cli, name, mock.AsyncMock())
+    monkeypatch.setattr(cli, "serving_by_node", mock.Mock())
+    monkeypatch.setattr(cli, "is_joined", lambda *_: False)
+    done = CliRunner().invoke(cli.join, ["--password-stdin"], "word", obj={"config": tmp_path / "cluster.toml"})
+    assert re.search(r"every account of .*everybody.*--yes", str(done.exception), re.DOTALL), done.exception
