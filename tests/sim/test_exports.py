@@ -5,10 +5,12 @@ from __future__ import annotations
 from attrs import evolve
 
 from fixtures.sim.layers.service.serving import service_config
+from fixtures.sim.transport import SimTransport
 from orchestrator.config.export import ExportSection
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.file_server.exports.files import EXPORTS
+from orchestrator.file_server.exports.leftovers import remove_leftover_exports
 from tests.sim.service_support import ONE, OTHER, on, served
 
 
@@ -37,6 +39,10 @@ def test_a_change_a_move_and_the_end_of_the_last_export():
         assert (await scene.up()).facts.node(OTHER).layer("exports files").notes
 
         scene.world.config = exporting()
-        assert all(node.layer("files").notes for node in (await scene.up()).facts.nodes)
+        facts, since = (await scene.up()).facts, len(scene.stack.log)
+        assert all(node.layer("files").notes for node in facts.nodes)
+        assert not await remove_leftover_exports(scene.world.config, SimTransport(scene.world, "owner"), facts)
+        assert (on(scene, OTHER, since), on(scene, ONE, since)) == (["exportfs -r"], [])
+        assert not any(machine.files.exists(EXPORTS) for machine in scene.world.machines)
 
     served(1, act, exporting("backup"))

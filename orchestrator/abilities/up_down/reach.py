@@ -26,6 +26,7 @@ from orchestrator.abilities.updates.hold_back import hold_back_updates
 from orchestrator.config import Config
 from orchestrator.config.share_addresses import lines_for_clients
 from orchestrator.errors import RefusedError
+from orchestrator.file_server.exports.leftovers import remove_leftover_exports
 from orchestrator.file_server.shares.findings import finish_shares
 from orchestrator.file_server.shares.new_overlaps import refuse_new_overlap
 from orchestrator.file_server.shares.trial import find_refusing_shares
@@ -96,6 +97,8 @@ async def reach_goal(
                 await _record_author(typed, engine, before)
                 sent += len(engine.ledger.sent)
                 found = await _finish_up(remote, engine.facts, typed.clock()) if last else []
+                if last and engine.goal.apply_config:
+                    found += await remove_leftover_exports(remote.config, remote.transport, engine.facts)
                 taken = unprepared + tuple(f"{one.what}: {one.evidence}; {one.remedy}" for one in found)
                 if not engine.ended_before_resync:
                     facts = await _facts_after_rehearsal(remote, engine.facts, screen) if last else engine.facts
