@@ -19,9 +19,11 @@ from orchestrator.cli.account_commands import (
 )
 from orchestrator.cli.common import confirm_or_abort, wall_clock
 from orchestrator.config import Config
+from orchestrator.errors import ConfigError
 from orchestrator.file_server.users import operations
 from orchestrator.file_server.users.directory import read_directory, refusing
 from orchestrator.file_server.users.user_table import NewUser, UserTable
+from orchestrator.file_server.users.valid_names import SHORTEST_PASSWORD, why_no_new_password
 from states.file_server.users.accounts import Accounts
 
 DISTINCT_LETTERS = "abcdefghkmnpqrstuvwxyz23456789"
@@ -37,6 +39,11 @@ def add_table(config: Config, table: UserTable, groups: tuple[str, ...], yes: bo
     users = _in_spelling_of_list(seen.pair, [evolve(one, groups=(*one.groups, *groups)) for one in table.users])
     planned = refusing(operations.with_users, seen, users)
     new = [one.name for one in users if not seen.has_password(one.name)]
+    if weak := [one.name for one in users if one.name in new and one.password and why_no_new_password(one.password)]:
+        raise ConfigError(
+            f"no user was added, because these have a password of fewer than {SHORTEST_PASSWORD} characters: "
+            f"{', '.join(weak)}\n  Write longer ones, or empty those cells to get random ones"
+        )
     made = {one.name: _make_password() for one in users if one.name in new and not (one.password or one.password_hash)}
     warnings = list(table.warnings)
     warnings += inherited_shares(config, operations.former_names_in_shares(config, seen.pair, planned))

@@ -7,9 +7,17 @@ import sys
 import click
 
 from orchestrator.errors import ConfigError
-from orchestrator.file_server.users.valid_names import LONGEST_PASSWORD_BYTES, why_no_password
+from orchestrator.file_server.users.valid_names import LONGEST_PASSWORD_BYTES, why_no_new_password, why_no_password
 
 password_option = click.option("--password-stdin", is_flag=True, help="Read the password from stdin, and do not ask.")
+
+
+def read_new_password(user: str, *, from_stdin: bool) -> str:
+    """Read the new password of a user of the shares. Raises ConfigError."""
+    password = read_password(f"New password for {user}", from_stdin=from_stdin)
+    if why := why_no_new_password(password):
+        raise ConfigError(f"{why}\n  Type the same with a longer one")
+    return password
 
 
 def read_password(question: str, *, from_stdin: bool, twice: bool = True) -> str:

@@ -21,7 +21,7 @@ from orchestrator.cli.account_commands import (
 )
 from orchestrator.cli.add_user_table import add_table
 from orchestrator.cli.common import confirm_or_abort, read_config, wall_clock
-from orchestrator.cli.passwords import password_option, read_password
+from orchestrator.cli.passwords import password_option, read_new_password
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
 from orchestrator.config.share_access import access_of_user, shares_naming
@@ -84,7 +84,7 @@ def add_user(
     if table is not None:
         today = datetime.fromtimestamp(wall_clock()).astimezone().date()
         return add_table(config, parse_user_table(table.read(MOST_BYTES + 1), table.name, today), groups, yes, as_json)
-    new = NewUser(name or "", read_password(f"New password for {name}", from_stdin=password_stdin), groups, uid)
+    new = NewUser(name or "", read_new_password(name or "", from_stdin=password_stdin), groups, uid)
     stored = _run_with_consent(config, f"Adding {name}", partial(operations.add_user, user=new), yes)
     number, opened = stored.after.users[new.name].number, open_shares(config, stored.after, new.name)
     groups = operations.spell_groups(stored.after, groups)
@@ -111,6 +111,7 @@ def list_shares(obj: Options, name: str, as_json: bool) -> int:
         for one in found
     ]
     warnings = [f"{name} has no password, and so cannot log in"] * (name in seen.locked_out)
+    warnings += [f"{name} is disabled, and so cannot log in"] * (name in seen.switched_off)
     warnings += [
         f'Samba does not find "{entry}", which the share {one.share} lists. Write "@{spelt}" into cluster.toml'
         for one in found
@@ -133,9 +134,33 @@ def list_shares(obj: Options, name: str, as_json: bool) -> int:
 def set_password(obj: Options, name: str, password_stdin: bool, as_json: bool) -> int:
     """Set a user's password. Sessions that are open stay open."""
     config = _read_file_server_config(obj)
-    password = read_password(f"New password for {name}", from_stdin=password_stdin)
+    password = read_new_password(name, from_stdin=password_stdin)
     run_on_accounts(config, "Setting the password", lambda nodes: operations.set_password(nodes, name, password))
     return report(f"The new password of {name} holds from now on.", {"user": name}, [], as_json)
+
+
+@user.command("disable")
+@click.argument("name")
+@json_option
+@click.pass_obj
+def disable_user(obj: Options, name: str, as_json: bool) -> int:
+    """Keep a user out, and end the user's sessions. The password, the groups and the files stay."""
+    config = _read_file_server_config(obj)
+    name = run_on_accounts(config, f"Disabling {name}", partial(operations.disable_user, name=name))
+    return report(
+        f"{name} can no longer log in. To undo that: orchestrate user enable {name}", {"user": name}, [], as_json
+    )
+
+
+@user.command("enable")
+@click.argument("name")
+@json_option
+@click.pass_obj
+def enable_user(obj: Options, name: str, as_json: bool) -> int:
+    """Let a disabled user in again, with the same password."""
+    config = _read_file_server_config(obj)
+    name = run_on_accounts(config, f"Enabling {name}", partial(operations.enable_user, name=name))
+    return report(f"{name} can log in again.", {"user": name}, [], as_json)
 
 
 @user.command("remove")
@@ -176,10 +201,11 @@ def list_users(obj: Options, as_json: bool) -> int:
         warnings.append(f"this list went back in time, and the nodes use a newer one; {REPAIR_LIST}")
     if unlisted := sorted(seen.passwords.keys() - {name.lower() for name in groups} - {"root", "nobody"}):
         warnings.append(f"Samba also knows {', '.join(unlisted)}. To have them on both nodes: orchestrate user import")
-    rows = [(name, one.number, groups[name]) for name, one in users]
+    disabled = seen.switched_off
+    rows = [(name + " (disabled)" * (name in disabled), one.number, groups[name]) for name, one in users]
     table = _table("USER", "GROUPS", rows) or "It has no users. To add one: orchestrate user add NAME"
     listed = [{"name": name, "uid": one.number, "gid": one.gid, "groups": groups[name]} for name, one in users]
-    document = {"server": config.server_name, "sid": seen.sid, "users": listed}
+    document = {"server": config.server_name, "sid": seen.sid, "users": listed, "disabled": disabled}
     return report(f"The server {config.server_name} has the SID {seen.sid}.\n{table}", document, warnings, as_json)
 
 

@@ -29,12 +29,12 @@ def pair(tmp_path_factory):
         made.first.write(str(places.LOG_LEVEL_FILE), OwnersSamba().log_lines(places.SPOOL_FILE))
         made.serve(made.first)
         for name in ("anna", "bob"):
-            made.type(f"user add {name}", "word")
+            made.type(f"user add {name}", "the-word")
         yield made
 
 
 def can(pair, user, command):
-    return pair.can(user, "word", command, share="described")
+    return pair.can(user, "the-word", command, share="described")
 
 
 def test_changes_are_reported_and_reading_is_not(pair):
@@ -95,7 +95,7 @@ def test_clients_see_the_room_before_a_stop(pair, tmp_path, monkeypatch):
     restrict(pair, tmp_path, monkeypatch, [], limits_room=True)
     assert (
         "of size 1024. 4321 blocks available"
-        in pair.first.run("smbclient //127.0.0.1/described -U anna%word -c ls").stdout
+        in pair.first.run("smbclient //127.0.0.1/described -U anna%the-word -c ls").stdout
     )
 
 
@@ -106,6 +106,6 @@ def test_a_silent_client_is_asked_within_a_minute(pair):
         timers.append(pair.first.run("ss -Htno state established sport 445").stdout)
         return "timer:(keepalive," in timers[-1]
 
-    with pair.session("anna", "word", share="described"):
+    with pair.session("anna", "the-word", share="described"):
         assert wait_until(is_silent, 30), timers[-1]
     assert "119min" not in timers[-1], timers[-1]

@@ -180,7 +180,7 @@ def fill(office):
 
 def assert_all_is_back(office, users, files):
     assert office.files() == files
-    assert office.type("user list") == users | {"server": office.account_nodes.config.server_name}
+    assert office.type("user list") == users | {"server": office.account_nodes.config.server_name, "disabled": []}
     assert office.can("anna", "annas-word", "get diary -")
     assert office.can("bob", "bobs-word", share="sales")
     assert not office.can("bob", "bobs-word", "get diary -")

@@ -224,7 +224,7 @@ ROWS = (
     Row("clients", "orchestrate clients", "user4", goal_seconds=1.5),
     Row("audit PATH", f"orchestrate audit {DOCUMENT}", "user4"),
     Row("room", "orchestrate room", "Jahr 2000"),
-    Row("user add", "echo a-word | orchestrate user add --password-stdin newNUMBER", "new", most_runs=1),
+    Row("user add", "echo any-word | orchestrate user add --password-stdin newNUMBER", "new", most_runs=1),
     Row("up, nothing to do", "orchestrate up", "Files are served"),
     Row(
         "up, one new share", "orchestrate up --apply-config", "Files are served", prepare=Office.add_share, most_runs=1

@@ -169,4 +169,6 @@ def test_a_real_samba_serves_its_users_passwords_and_acls_on_both_nodes(tmp_path
             assert pair.can("bob", "bob-word", share="Büro Daten")
             assert not pair.can("bob", "bob-word", put, "Büro Daten")
             assert pair.can("anna", "anna-word", put, "Büro Daten")
-        assert pair.type("user add carl", "another")["uid"] > 70004, "the numbers of removed users are not given again"
+        assert pair.type("user add carl", "another-word")["uid"] > 70004, (
+            "the numbers of removed users are not given again"
+        )

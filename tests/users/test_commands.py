@@ -67,7 +67,7 @@ class Office:
         done = CliRunner().invoke(
             getattr(users, command),
             [*words, "--json"],
-            "secret",
+            "a-secret",
             obj={"config": self.path},
             catch_exceptions=False,
             standalone_mode=False,
@@ -162,7 +162,7 @@ def test_random_passwords_are_shown_if_an_interruption_leaves_them_stored(office
 
     monkeypatch.setattr(add_user_table, "run_on_accounts", interrupt)
     monkeypatch.setattr(add_user_table, "_make_password", lambda: "random")
-    table = parse_user_table(b"user,password\nanna,\nbob,\ncarl,chosen\n", "users.csv", date(2027, 1, 1))
+    table = parse_user_table(b"user,password\nanna,\nbob,\ncarl,his-own-word\n", "users.csv", date(2027, 1, 1))
     with pytest.raises(type(error)):
         add_user_table.add_table(load(office.path), table, (), yes=True, as_json=True)
     said = capsys.readouterr()

@@ -30,9 +30,11 @@ def test_users_of_a_table_have_the_announced_rights_and_a_leavers_name_is_asked_
     table = tmp_path / "users.csv"
     table.write_text("user;password;groups\nanna;Grüße $HOME;sales\nsam;;\nroot;secret;\n")
     pair.type(f"user add --from {table} --yes", code=3)
+    table.write_text(table.read_text().replace("root;secret;", "bob;secret;"))
+    assert "fewer than 8 characters: bob" in str(pair.type(f"user add --from {table} --yes", code=2))
     assert pair.type("user list")["users"] == []
 
-    table.write_text(table.read_text().replace("root;secret;\n", ""))
+    table.write_text(table.read_text().replace("bob;secret;\n", ""))
     added = {one["name"]: one for one in pair.type(f"user add --from {table} --yes")["users"]}
     for name, password in (("anna", "Grüße $HOME"), ("sam", added["sam"]["password"])):
         said = {one["name"]: one["right"] for one in pair.type(f"user shares {name.upper()}")["shares"]}
@@ -59,7 +61,7 @@ def test_200_users_are_added_in_one_call(pair, tmp_path):
     table = tmp_path / "users.csv"
     table.write_text("user,password,groups\n" + "".join(f"u{n},word-{n},team{n % 5}\n" for n in range(200)))
     began = time.monotonic()
-    pair.type("user add one --group sales", "secret")
+    pair.type("user add one --group sales", "secret-word")
     middle = time.monotonic()
     pair.type(f"user add --from {table} --yes")
     print(f"\n200 users take {(time.monotonic() - middle) / (middle - began):.1f} times as long as one")

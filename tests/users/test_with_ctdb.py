@@ -31,15 +31,15 @@ def test_both_nodes_have_the_old_users_and_each_change(tmp_path):
             layers.start("users", "samba", on=node)
         assert not pair.problems(repair=True)
         pair.type("user add anna --group sales", "withdrawn")
-        pair.type("user password anna", "secret")
+        pair.type("user password anna", "secret-word")
         for node in pair.nodes:
             pair.server = node
             assert pair.can("old", "kept", "get diary -")
-            assert pair.can("anna", "secret", share="sales")
-            assert not pair.can("anna", "secret", "get diary -")
+            assert pair.can("anna", "secret-word", share="sales")
+            assert not pair.can("anna", "secret-word", "get diary -")
             assert not pair.can("anna", "withdrawn")
-        with pair.session("anna", "secret") as on_second:
+        with pair.session("anna", "secret-word") as on_second:
             pair.type("user remove anna --yes")
             on_second.wait(60)
-        assert not pair.can("anna", "secret")
+        assert not pair.can("anna", "secret-word")
         assert pair.type("user import --yes")["imported"] == []

@@ -65,27 +65,27 @@ def test_a_node_that_was_off_serves_the_same_users_passwords_and_acls(pair):
 @pytest.mark.long
 def test_withdrawn_rights_end_at_once_and_are_not_inherited(pair):
     pair.serve(pair.first)
-    old = pair.type("user add anna --group sales", "secret")["uid"]
-    pair.type("user add bob --group sales", "secret")
-    pair.put_file_for("anna", "secret", "diary", "anna")
+    old = pair.type("user add anna --group sales", "a-secret")["uid"]
+    pair.type("user add bob --group sales", "a-secret")
+    pair.put_file_for("anna", "a-secret", "diary", "anna")
     pair.silent = {pair.second}
-    with pair.session("anna", "secret") as annas, pair.session("bob", "secret", "sales") as bobs:
+    with pair.session("anna", "a-secret") as annas, pair.session("bob", "a-secret", "sales") as bobs:
         pair.type("user remove anna --yes")
         annas.wait(120)
         assert bobs.poll() is None
-        assert not pair.can("anna", "secret")
+        assert not pair.can("anna", "a-secret")
         pair.type("group remove sales bob --yes")
         bobs.wait(120)
-    assert pair.type("user add anna", "another")["uid"] != old
+    assert pair.type("user add anna", "another-one")["uid"] != old
 
     pair.silent = set()
     assert [one.key for one in pair.problems()] == ["accounts-behind:linux-nas02"]
     pair.serve(pair.second)
     assert not pair.problems()
-    assert pair.can("anna", "another")
-    assert not pair.can("anna", "another", "get diary -")
-    assert pair.can("bob", "secret")
-    assert not pair.can("bob", "secret", share="sales")
+    assert pair.can("anna", "another-one")
+    assert not pair.can("anna", "another-one", "get diary -")
+    assert pair.can("bob", "a-secret")
+    assert not pair.can("bob", "a-secret", share="sales")
     pair.type("group remove sales --yes")
     assert not pair.first.run("getent group sales").stdout
     assert not pair.second.run("net groupmap list").stdout
@@ -95,31 +95,31 @@ def test_withdrawn_rights_end_at_once_and_are_not_inherited(pair):
 def test_an_old_copy_of_the_servers_folder_brings_no_withdrawn_password_back(pair):
     pair.serve(pair.first)
     for name in ("anna", "bob", "carl", "emil"):
-        pair.type(f"user add {name} --group sales", "former")
-    pair.put_file_for("anna", "former", "diary", "anna")
+        pair.type(f"user add {name} --group sales", "former-word")
+    pair.put_file_for("anna", "former-word", "diary", "anna")
     pair.first.run("tar -cf /root/old.tar -C /mnt .orchestrate", check=True)
-    pair.type("user password anna", "later")
+    pair.type("user password anna", "later-word")
     pair.type("user remove bob --yes")
     pair.type("user remove carl --yes")
-    pair.type("user add carl --yes", "another")
+    pair.type("user add carl --yes", "another-one")
     pair.type("group remove sales emil --yes")
     assert pair.problems() == []
 
     pair.first.run("tar -xf /root/old.tar -C /mnt", check=True)
     pair.serve(pair.second)
-    assert [name for name in ("anna", "bob", "carl", "emil") if pair.can(name, "former")] == ["emil"]
-    assert not pair.can("emil", "former", share="sales")
+    assert [name for name in ("anna", "bob", "carl", "emil") if pair.can(name, "former-word")] == ["emil"]
+    assert not pair.can("emil", "former-word", share="sales")
     assert [one.code for one in pair.problems(repair=True)] == ["accounts-went-back"] * 2
-    assert "newest-users" in str(pair.type("user add dora", "secret", code=3))
+    assert "newest-users" in str(pair.type("user add dora", "a-secret", code=3))
 
     repaired = pair.type("user repair --yes")
     assert repaired["locked_out"] == ["anna", "carl"]
     assert "bob was removed" in repaired["changes"]
     assert pair.problems() == []
-    pair.type("user password anna", "newest")
+    pair.type("user password anna", "newest-word")
     pair.serve(pair.first)
-    assert pair.can("anna", "newest", "get diary -")
-    assert [name for name in ("anna", "bob", "carl") if pair.can(name, "former")] == []
+    assert pair.can("anna", "newest-word", "get diary -")
+    assert [name for name in ("anna", "bob", "carl") if pair.can(name, "former-word")] == []
 
 
 def test_a_hand_made_pair_keeps_passwords_sid_and_acls(pair):
@@ -157,13 +157,13 @@ def test_a_hand_made_pair_keeps_passwords_sid_and_acls(pair):
 @pytest.mark.long
 def test_a_node_that_cannot_change_its_accounts_serves_without_the_users_concerned(pair):
     pair.serve(pair.first)
-    pair.type("user add anna --group sales", "secret")
-    pair.type("user add bob --group sales", "secret")
+    pair.type("user add anna --group sales", "a-secret")
+    pair.type("user add bob --group sales", "a-secret")
     pair.second.run("mount --bind /etc/group /etc/group", check=True)  # so the file cannot be replaced
     assert pair.type("group remove sales bob --yes")["warnings"]
     pair.serve(pair.second)
-    assert pair.can("anna", "secret", share="sales")
-    assert not pair.can("bob", "secret", share="sales")
+    assert pair.can("anna", "a-secret", share="sales")
+    assert not pair.can("bob", "a-secret", share="sales")
 
 
 def test_neither_a_second_administrator_nor_a_broken_connection_loses_an_account(pair):
@@ -181,7 +181,7 @@ def test_neither_a_second_administrator_nor_a_broken_connection_loses_an_account
 def test_a_supervisor_supplies_the_standby_and_tells_of_a_taken_number(pair):
     pair.serve(pair.first)
     pair.silent = {pair.second}
-    uid = pair.type("user add anna --group sales", "secret")["uid"]
+    uid = pair.type("user add anna --group sales", "a-secret")["uid"]
     pair.silent = set()
     pair.second.run(f"useradd -N -u {uid} printer", check=True)
     probe = next(one for one in PROBES if one.name == "accounts")
@@ -229,27 +229,27 @@ def test_root_applies_no_list_that_somebody_else_could_have_written(pair):
     pair.first.run("umount /srv/files", check=True)
 
     pair.serve(pair.first)
-    pair.type("user add anna", "secret")
+    pair.type("user add anna", "a-secret")
     assert pair.problems() == []
     pair.first.run(f"cp {folder}/users/accounts /root/list; chmod -R a+rwX /srv/files; {forge}", check=True)
     assert [one.code for one in pair.problems(repair=True)] == ["accounts-untrusted", "mount-top-open"]
-    assert "only-root-writes" in str(pair.type("user add bob", "secret", code=3))
+    assert "only-root-writes" in str(pair.type("user add bob", "a-secret", code=3))
     pair.first.run(f"cp /root/list {folder}/list; {forge}", check=True)
     pair.serve(pair.second)
-    assert pair.can("anna", "secret")
+    assert pair.can("anna", "a-secret")
     assert [node.run("id intruder").returncode for node in pair.nodes] == [1, 1]
 
     repair = re.search(r"```sh\n(for part .*?)```", (DOCS / "guide/security.md").read_text(), re.DOTALL)[1]
     pair.second.run(f"cd {folder} && cp list users/accounts && chmod +t .. && {repair}", check=True)
     assert pair.problems() == []
-    pair.type("user add bob", "secret")
+    pair.type("user add bob", "a-secret")
 
 
 @pytest.mark.long
 def test_a_removal_that_cannot_write_the_list_says_that_the_user_is_locked_out(pair):
     pair.serve(pair.first)
-    pair.type("user add Bob", "secret")
+    pair.type("user add Bob", "a-secret")
     pair.first.run('list=$(find /srv/files/.orchestrate -name accounts); mount --bind "$list" "$list"', check=True)
     pair.type("user remove bob --yes", code=4)
     assert "Bob is locked out, but still listed" in "".join(pair.visible[-2:])
-    assert not pair.can("Bob", "secret")
+    assert not pair.can("Bob", "a-secret")

@@ -57,11 +57,25 @@ class Directory:
         """True if Samba knows the user."""
         return user.lower() in self.passwords
 
+    def _is_withdrawn(self, user: str) -> bool:
+        return self.passwords[user.lower()] <= self.pair.withdrawn.get(user.lower(), "")
+
     @property
     def locked_out(self) -> list[str]:
         """The users of the list who need a new password."""
         return [
-            name for name in sorted(self.pair.users) if not self.has_password(name) or name.lower() in self.disabled
+            name
+            for name in sorted(self.pair.users)
+            if not self.has_password(name) or (name.lower() in self.disabled and self._is_withdrawn(name))
+        ]
+
+    @property
+    def switched_off(self) -> list[str]:
+        """The users of the list who are disabled, and whose password would still hold."""
+        return [
+            name
+            for name in sorted(self.pair.users)
+            if name.lower() in self.disabled - {*map(str.lower, self.locked_out)}
         ]
 
 

@@ -107,10 +107,12 @@ def _unless_former_names(nodes: AccountNodes, seen: Directory, after: Accounts, 
 
 
 async def set_password(nodes: AccountNodes, name: str, password: str) -> None:
-    """Set a user's password. Sessions that are open stay open."""
+    """Set a user's password. Sessions that are open stay open, and a disabled user stays disabled."""
     seen = await require_newest_list(nodes, await read_directory(nodes))
     (name,) = listed_names(seen.pair, "user", [name])
     await _store_password(nodes, seen, name, seen.pair.users[name].number, password)
+    if name in seen.switched_off:  # Samba enables a user with a new password
+        await _call_server(nodes, seen, "disable the user", AccountCall(("set_disabled", name, "[D]")))
     try:
         await store_change(nodes, seen, lambda now: _without_password(now.pair, seen, name))
     except StepFailedError as error:
@@ -119,6 +121,26 @@ async def set_password(nodes: AccountNodes, name: str, password: str) -> None:
 
 def _without_password(pair: Accounts, before: Directory, name: str) -> Accounts:
     return changes.withdraw_password(pair, name, before.passwords.get(name.lower(), ""))
+
+
+async def disable_user(nodes: AccountNodes, name: str) -> str:
+    """Keep a user out, and end the user's sessions. Returns the name as the list spells it."""
+    seen = await read_directory(nodes)
+    (name,) = listed_names(seen.pair, "user", [name])
+    if seen.has_password(name):
+        await _call_server(nodes, seen, "disable the user", AccountCall(("set_disabled", name, "[D]")))
+    await _end_sessions(nodes, seen, [name])
+    return name
+
+
+async def enable_user(nodes: AccountNodes, name: str) -> str:
+    """Let a user in again with the same password. Returns the name as the list spells it."""
+    seen = await require_newest_list(nodes, await read_directory(nodes))
+    (name,) = listed_names(seen.pair, "user", [name])
+    if name in seen.locked_out:
+        raise ConfigError(f"{name} has no password that still holds\n  To set one: orchestrate user password {name}")
+    await _call_server(nodes, seen, "enable the user", AccountCall(("set_disabled", name, "[]")))
+    return name
 
 
 async def repair_list(nodes: AccountNodes, seen: Directory, *, keeps_older: bool) -> StoredChange:

@@ -14,7 +14,12 @@ from attrs import evolve, field, frozen
 
 from orchestrator.errors import ConfigError
 from orchestrator.file_server.users import exported_accounts as exported
-from orchestrator.file_server.users.valid_names import HIGHEST_NUMBER, HOW_TO_NAME, why_no_account_name, why_no_password
+from orchestrator.file_server.users.valid_names import (
+    HIGHEST_NUMBER,
+    HOW_TO_NAME,
+    why_no_account_name,
+    why_no_password,
+)
 from orchestrator.text.printable import printable
 
 MOST_BYTES, MOST_USERS, MOST_MISTAKES = 4 * 2**20, 2000, 10
@@ -181,7 +186,7 @@ def _read_table(text: str, source: str, today: date, *, is_unicode: bool) -> tup
 
 
 def _with_states(entry: _Entry, cells: Sequence[tuple[str, str, str]], today: date) -> _Entry:
-    """The pair has no disabled accounts, so such a user is left out. `cells`: each with its heading and its kind."""
+    """A user who may not log in is left out. `cells`: each with its heading and its kind."""
     for title, kind, cell in cells:
         said = f'"{printable(title)}" is {repr(cell) if cell else "empty"}'
         try:

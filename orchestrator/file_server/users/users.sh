@@ -83,6 +83,8 @@ set_password() { # USER [RID]: with a RID for a user that Samba does not know ye
 import_passwords() { with_stdin_as_file import_smbpasswd; }
 import_smbpasswd() { as_pair pdbedit -i "smbpasswd:$1" >&2 && echo '==samba' && list_password_times; } # pdbedit returns 0 even if it has skipped users
 
+set_disabled() { as_pair pdbedit -r -c "$2" -u "$1" >/dev/null; } # USER [D]|[]
+
 forget_password() { as_pair pdbedit -x -u "$1"; }
 
 is_group_mapped() { as_pair net groupmap list | grep -qF "($1)"; } # SID

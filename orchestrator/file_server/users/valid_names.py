@@ -7,6 +7,8 @@ import re
 LONGEST_NAME = 32
 LONGEST_PASSWORD_BYTES = 254
 """Samba's tools read no longer line."""
+SHORTEST_PASSWORD = 8
+"""In characters, as NIST SP 800-63B has it."""
 HIGHEST_NUMBER = 2**31 - 1
 HOW_TO_NAME = "Begin with a letter from a to z or A to Z, and go on with such letters, digits, '.', '-' and '_'"
 
@@ -18,6 +20,12 @@ def why_no_account_name(name: str) -> str:
     if not 0 < len(name) <= LONGEST_NAME:
         return f"the name {name!r} has {len(name)} characters, and Unix takes 1 to {LONGEST_NAME}"
     return ""
+
+
+def why_no_new_password(password: str) -> str:
+    """As `why_no_password`, for a password that a user of the shares is to get."""
+    is_short = len(password) < SHORTEST_PASSWORD
+    return why_no_password(password) or f"the password has fewer than {SHORTEST_PASSWORD} characters" * is_short
 
 
 def why_no_password(password: str) -> str:
