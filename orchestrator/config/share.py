@@ -15,8 +15,6 @@ USUAL_ADMINS = "@admins"
 NEW_PAIR_SAMBA_KEYS = {
     "admins": f'["{USUAL_ADMINS}"]',
     "streams": "true",
-    "guest_fallback": "false",
-    "multichannel": "false",
     "announce": "true",
 }
 """Keys of [samba], with their values as TOML. `init` writes them, and `check` offers them to an older cluster.toml."""

@@ -102,10 +102,11 @@ class SambaSection:
     """`true`: each share has [streams and Apple's extensions](../guide/shares.md#windows-and-macos), and ext4 gets room
     for them and for large ACLs. Values: boolean."""
     guest_fallback: bool | None = field(default=None, kw_only=True)
-    """`false`: an unknown user is refused, so that Windows asks for a password. It has no effect while a share of this
-    file admits guests. Values: boolean."""
+    """`true`: an unknown user may be taken for a guest, as your smb.conf says. Otherwise that user is refused, so that
+    Windows asks for a password, unless a share admits guests. Values: boolean."""
     multichannel: bool | None = field(default=None, kw_only=True)
-    """`false`: clients open no further connections to a node's own addresses, which do not move. Values: boolean."""
+    """`true`: clients may open further connections to a node's own addresses, which do not move. Not set: `false`, if
+    the clients have an address that moves. Values: boolean."""
     announce: bool | None = field(default=None, kw_only=True)
     """`true`: Explorer and Finder [find the pair by its name](../guide/shares.md#finding-the-pair-by-its-name). Values:
     boolean."""

@@ -8,7 +8,7 @@ from functools import partial
 from orchestrator.config import Config
 from orchestrator.file_server.ctdb.files import durable_handle_lines
 from orchestrator.file_server.domain.settings import domain_global_lines
-from orchestrator.file_server.flusher.samba_lines import flusher_global_lines
+from orchestrator.file_server.flusher.samba_lines import flusher_global_lines, takes_modules
 from orchestrator.file_server.samba.rpc_daemon import rpc_daemon_files
 from orchestrator.file_server.samba.safeguard_lines import lacks_only_safeguards
 from orchestrator.file_server.samba.share_lines import PRIVATE_FOLDER_SCRIPT, guest_lines, share_lines
@@ -47,8 +47,15 @@ def _lost_client_lines(config: Config) -> Iterator[str]:
         yield f"socket options = TCP_NODELAY {keepalive} TCP_USER_TIMEOUT={seconds * 1000}"
 
 
+def _closing_lines(config: Config) -> Iterator[str]:
+    """`up` writes that file for each node. Samba skips it while it is missing."""
+    if takes_modules(config):
+        yield f"include = {PLACES['CLOSED_CONF']}"
+
+
 GLOBAL_LINES: tuple[Callable[[Config], Iterable[str]], ...] = (
     _clustering_lines,
+    _closing_lines,
     durable_handle_lines,
     guest_lines,
     _desktop_lines,

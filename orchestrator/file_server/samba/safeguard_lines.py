@@ -7,14 +7,16 @@ from collections.abc import Iterator
 
 from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.file_server.flusher.on_node.reports import MARK, UNFLUSHED
+from orchestrator.text.node_parts import PLACES
 
 MODULES = ("fileid", "full_audit", "syncops")
 SAFEGUARD = re.compile(
     rf"full_audit:(prefix = {MARK}\|.*|success = .*|failure = none|syslog = no)"
-    r"|strict sync = yes|sync always = yes|syncops:onmeta = no"
+    r"|strict sync = yes|sync always = yes|syncops:onmeta = no|smb encrypt = desired"
     rf"|veto files = /{re.escape('/'.join(HIDDEN_FOLDERS))}/"
     r"|socket options = .*TCP_USER_TIMEOUT=\d+"
     r"|include = \S+/(audit|flusher|ransomware)/\S+"
+    rf"|include = {re.escape(PLACES['CLOSED_CONF'])}"
 )
 OUR_OPERATIONS = "full_audit:success = create_file renameat unlinkat"
 

@@ -14,7 +14,7 @@ from orchestrator.config import Config
 from orchestrator.config.share import EVERY_USER, HIDDEN_FOLDERS, SHARES_GROUP, ShareSection
 from orchestrator.config.share_access import admins_of
 from orchestrator.config.validate_shares import option_id
-from orchestrator.file_server.flusher.samba_lines import has_flusher
+from orchestrator.file_server.flusher.samba_lines import has_flusher, takes_modules
 from orchestrator.file_server.samba.vfs_modules import MODULE_OPTIONS, vfs_lines
 from orchestrator.text.node_parts import PLACES
 
@@ -34,6 +34,8 @@ def share_lines(config: Config, share: ShareSection) -> Iterator[str]:
         yield from (f"force group = {SHARES_GROUP}", "create mask = 0660", "directory mask = 0770", "map archive = no")
     else:
         yield "read only = no"
+    if takes_modules(config):
+        yield "smb encrypt = desired"
     yield from vfs_lines(config, share, _take_option(options, *MODULE_OPTIONS).replace(",", " ").split())
     if not share.folder_names and _hides_state(config):
         yield f"veto files = /{'/'.join(HIDDEN_FOLDERS)}/{_take_option(options, 'vetofiles').lstrip('/')}"

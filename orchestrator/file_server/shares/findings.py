@@ -7,6 +7,7 @@ from orchestrator.file_server.discovery.announcer import announcer_findings, ins
 from orchestrator.file_server.flusher.install import install_flushers
 from orchestrator.file_server.shares.large_attributes import small_attribute_findings
 from orchestrator.file_server.shares.newer_defaults import newer_default_findings
+from orchestrator.file_server.shares.strangers import close_to_strangers
 from orchestrator.file_server.shares.time_machine import time_machine_findings
 from orchestrator.file_server.shares.top_folders import tend_top_folders
 from orchestrator.file_server.shares.unknown_names import unknown_name_findings
@@ -20,6 +21,7 @@ async def share_findings(config: Config, transport: Transport, facts: ClusterFac
     """Return the findings about the shares, for `check`. Their folders and names are not checked if no node serves the
     shares, because there are graver findings then."""
     found = [*newer_default_findings(config), *await announcer_findings(config, transport, facts)]
+    found += await close_to_strangers(config, transport, facts, mends=False)
     if node := _node_with_folders(facts):
         found += await unknown_name_findings(config, transport, node)
         found += await tend_top_folders(config, transport, node, mends=False)
@@ -29,12 +31,13 @@ async def share_findings(config: Config, transport: Transport, facts: ClusterFac
 
 
 async def finish_shares(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Mend the top folders of the shares and install the flushers and the announcers, at the end of `up`. Returns the
-    problems to show to the user."""
+    """Mend the top folders of the shares, close Samba to strangers, and install the flushers and the announcers, at the
+    end of `up`. Returns the problems to show to the user."""
     node = _node_with_folders(facts)
     tops = await tend_top_folders(config, transport, node, mends=True) if node else []
+    left_open = await close_to_strangers(config, transport, facts, mends=True)
     flushers = await install_flushers(config, transport, facts)
-    return [*tops, *flushers, *await install_announcers(config, transport, facts)]
+    return [*tops, *left_open, *flushers, *await install_announcers(config, transport, facts)]
 
 
 def _node_with_folders(facts: ClusterFacts) -> str:

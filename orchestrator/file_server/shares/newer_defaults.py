@@ -14,8 +14,6 @@ GUESTS_AND_WINDOWS = ProblemKind("guests-and-windows", Severity.NOTICE)
 WITHOUT = {
     "admins": "any writer can lock all others out of a share",
     "streams": "Windows and Macs cannot store all of a file",
-    "guest_fallback": "Windows may be taken for a guest",
-    "multichannel": "Windows may connect to an address that does not move",
     "announce": "Explorer and Finder do not list the pair",
 }
 
@@ -25,7 +23,7 @@ def newer_default_findings(config: Config) -> Iterator[Problem]:
     fail. A key that is written is not missing, whatever its value."""
     guests = [name for name, one in config.share.items() if one.guests]
     moves = bool(config.server_name and config.samba_addresses)
-    applies = {"guest_fallback": not guests, "multichannel": moves, "announce": moves}
+    applies = {"announce": moves}
     lacking = [key for key in NEW_PAIR_SAMBA_KEYS if getattr(config.samba, key) is None and applies.get(key, True)]
     if lacking and any(one.is_managed for one in config.share.values()):
         lines = ", ".join(f"`{key} = {NEW_PAIR_SAMBA_KEYS[key]}`" for key in lacking)
@@ -36,7 +34,11 @@ def newer_default_findings(config: Config) -> Iterator[Problem]:
             "; ".join(WITHOUT[key] for key in lacking),
             advise_edit(f"read `orchestrate explain samba`, and write into [samba]: {lines}", APPLY_CONFIG),
         )
-    if guests and config.samba.guest_fallback is False:
+    if (
+        guests
+        and config.samba.guest_fallback is not True
+        and any(one.write or one.read for one in config.share.values())
+    ):
         yield Problem(
             GUESTS_AND_WINDOWS,
             "samba",
