@@ -26,6 +26,7 @@ from tests.lab.versions_support import can_write, run_well, serving, take
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 SPEC = LabSpec(flavour="full", memory=1000, disk=1200, client=True)
+RECORDS = "/var/lib/orchestrate/ransomware"
 GUESTS = '\n[share.open]\npath = "open"\nguests = "write"\n'
 WRITE_ON = """
 import itertools, time
@@ -39,7 +40,9 @@ with open("/guest/log", "wb", buffering=0) as file:
 @pytest.fixture(scope="module", params=[day.BOTH_SERVE, day.ONE_SERVES])
 def pair(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("lock-out")
-    with booted(folder / "lab", SPEC) as lab:
+    with booted(folder / "lab", SPEC) as lab, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("HOME", str(folder))
+        patch.setenv("XDG_STATE_HOME", str(folder))
         made = day.describe_pair(lab, folder, request.param)
         made.at.write_text(made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n") + GUESTS)
         try:
@@ -91,13 +94,15 @@ def test_the_lock_out_holds_with_full_system_disks(pair):
     wanted = documents(pair)
     take(pair)
     assert mount_as_bob(pair)
-    pair.both("fallocate -l 100G /var/filler; cat /dev/zero >>/var/filler; sync")
+    has_ctdb = "ctdb" in pair.at.read_text()  # it ends on a full disk, so there only our own folder is full
+    own_folder = f"mkdir -p {RECORDS} && mount -t tmpfs -o size=4k full {RECORDS} && cat /dev/zero >{RECORDS}/filler"
+    pair.both(own_folder if has_ctdb else "cat /dev/zero >/var/filler; sync")
     try:
         assert damage(pair, 0, 300) <= 200
         until(lambda: incidents(pair)[0]["is_locked_out"], "the lock-out holds")
         assert not mount_as_bob(pair)
     finally:
-        pair.both("rm /var/filler")
+        pair.both(f"umount {RECORDS}" if has_ctdb else "rm /var/filler")
     restore_and_end(pair, wanted)
 
 
