@@ -55,6 +55,7 @@ from states.rules.other_cluster_managers import find_resource_manager
 @password_option
 @click.option("--witness", metavar="USER@HOST", help="A witness in place of the BMCs, or `none`.")
 @click.option("--alerts", metavar="URL", help="Where alerts go: a URL of Apprise, a webhook, or `nowhere`.")
+@click.option("--backup-to", metavar="REPOSITORY", help="Where backups go: a repository of restic, or `nowhere`.")
 @click.option("--replication", metavar="NETWORK", help="The network for the copy. Default: the fastest other one.")
 @click.option("--share", metavar="NAME", help="The name of the share. Default: files.")
 @click.option("--name", metavar="NAME", help="The name of the pair. Default: the start of the nodes' names.")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import secrets
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -18,6 +19,7 @@ from orchestrator.abilities.preparation.hardware import (
     FoundDisk,
     Hardware,
     Network,
+    has_own_cards,
     parse_hardware,
     replication_network,
     shared_networks,
@@ -32,7 +34,7 @@ from orchestrator.abilities.preparation.new_config import (
     remarks_on,
     render_new_pair,
 )
-from orchestrator.cli import init_alerts
+from orchestrator.cli import init_safeguards as safeguards
 from orchestrator.cli.busy_notice import run_with_notice_on_terminal
 from orchestrator.cli.common import make_transport
 from orchestrator.cli.passwords import read_password
@@ -83,6 +85,7 @@ class NewPairOptions:
     name: str | None = None
     share: str | None = None
     alerts: str | None = None
+    backup_to: str | None = None
 
 
 def require_usable_options(given: NewPairOptions) -> None:
@@ -93,16 +96,18 @@ def require_usable_options(given: NewPairOptions) -> None:
     if given.share and (why := why_no_new_share(given.share)):
         raise ConfigError(f"--share: {why}\n  Type the same with another name")
     if given.alerts:
-        init_alerts.alerts_table(given.alerts)
+        safeguards.alerts_table(given.alerts)
+    if given.backup_to:
+        safeguards.backup_table(given.backup_to)
 
 
 def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPairOptions) -> list[str]:
     """Look, ask, and write the file. Returns remarks. Raises ConfigError and UserDeclinedError."""
     pair = ask_about_pair(look_at_blank_servers(typed), typed, given)
-    alerts = ask_about_alerts(given)
+    tables = ask_about_safeguards(given)
     try:
         with owner_only_umask(), path.open("x", encoding="utf-8") as file:
-            file.write(render_new_pair(pair) + alerts)
+            file.write(render_new_pair(pair) + safeguards.safeguard_lines(*tables))
     except OSError as error:
         raise ConfigError(f"{path} cannot be written: {error.strerror}") from error
     try:
@@ -119,7 +124,7 @@ def write_new_pair(path: Path, typed: Mapping[str, SshDestination], given: NewPa
             else ["A fifth of the smaller disk stays free for the snapshots of backups."]
         ),
         *remarks_on(pair),
-        init_alerts.remark_on_alerts(alerts),
+        *safeguards.remarks_on_safeguards(*tables),
     ]
 
 
@@ -132,11 +137,17 @@ def look_at_blank_servers(typed: Mapping[str, SshDestination]) -> tuple[Hardware
     return servers
 
 
-def ask_about_alerts(given: NewPairOptions) -> str:
-    """Ask where alerts go, and return the lines for cluster.toml. There is no question if --address was typed, so that
-    scripts never wait here."""
-    answer = given.alerts or (init_alerts.NOWHERE if given.address else None)
-    return _ask(init_alerts.QUESTION, "--alerts URL", answer, init_alerts.alerts_table, init_alerts.NOWHERE)
+def ask_about_safeguards(given: NewPairOptions) -> tuple[str | None, str | None]:
+    """Ask where alerts and backups go, and return the arguments of `safeguard_lines`. There is no question if --address
+    was typed, so that scripts never wait here."""
+
+    def table(question: str, option: str, answer: str | None, read: Callable[[str], str]) -> str | None:
+        return None if given.address and not answer else _ask(question, option, answer, read)
+
+    return (
+        table(safeguards.ALERTS_QUESTION, "--alerts URL", given.alerts, safeguards.alerts_table),
+        table(safeguards.BACKUPS_QUESTION, "--backup-to REPOSITORY", given.backup_to, safeguards.backup_table),
+    )
 
 
 def ask_about_pair(
@@ -170,10 +181,21 @@ def ask_about_pair(
         _choose_protection(servers, addresses, given, both_serve=both_serve),
         given.name or default_name(list(typed)),
         given.share or "files",
+        secrets.token_urlsafe(24),
     )
+    if not given.replication and not has_own_cards(servers, pair.replication, pair.clients):
+        _confirm_shared_network(pair.replication)
     if both_serve and pair.share_kib < LEAST_GFS2_MIB * MIB:
         raise ConfigError(f"the disks leave {format_size(pair.share_kib)} for GFS2, which needs {LEAST_GFS2_MIB} MiB")
     return pair
+
+
+def _confirm_shared_network(network: Network) -> None:
+    _say("The servers have no cable of their own. Their copy is not encrypted, and has all files and password hashes.")
+    question = f"May it go over the clients' network cards, in {network}?"
+    _require_terminal(question, f"--replication {network}")
+    if not click.confirm(question, err=True):
+        raise UserDeclinedError("nothing was written. Join the servers by a cable, with addresses in a new network")
 
 
 async def _read_hardware(typed: Mapping[str, SshDestination]) -> tuple[Hardware, ...]:

@@ -591,6 +591,11 @@ class Config:
         return next((one.mount for one in self.filesystem.values() if self.share), "")
 
     @property
+    def is_file_server(self) -> bool:
+        """Whether both nodes are one server of shares, or have exports."""
+        return bool(self.server_name or self.export)
+
+    @property
     def server_name(self) -> str:
         """The name under which both nodes are one Samba server; "" if each has its own name, SID and users."""
         default = server_name_from(self.cluster.name) if self.samba_service else ""

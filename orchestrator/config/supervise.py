@@ -163,14 +163,18 @@ class SuperviseSection:
     listen: str = "127.0.0.1:9943"
     """Where the [page](../guide/supervise.md#the-page) and [metrics](metrics.md) are served. Empty: no port.
     Values: address:port."""
+    without: tuple[str, ...] = field(default=(), kw_only=True)
+    """What a file server is meant to lack, so that there is no warning about it. Values: `"alerts"`, `"backup"`."""
     alerts: AlertsSection = Factory(AlertsSection)
     names: NamesSection = Factory(NamesSection)
     page: PageSection = Factory(PageSection)
 
     @property
-    def tells_somebody(self) -> bool:
-        """Whether alarms are sent, or the metrics have a port of the owner's choice, where a monitor may read them."""
-        return self.alerts.has_channel or self.listen not in ("", SuperviseSection().listen)
+    def lacks_alerts(self) -> bool:
+        """Whether alarms reach nobody, and the owner has not said so. If the metrics have a port of the owner's choice,
+        a monitor may read them."""
+        is_monitored = self.listen not in ("", SuperviseSection().listen)
+        return not (self.alerts.has_channel or is_monitored or "alerts" in self.without)
 
     @property
     def rehearses(self) -> bool:
@@ -221,6 +225,8 @@ def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resour
             f"supervise.flaps: at least 1 was expected, found {section.flaps}. To repair nothing, write policy = "
             '"observe"'
         )
+    for word in (word for word in section.without if word not in ("alerts", "backup")):
+        yield f'supervise.without: "alerts" or "backup" was expected, found {word!r}'
     if section.page.key and not section.page.certificate:
         yield "supervise.page.key: it needs a `certificate`, which it belongs to"
     yield from _verify_schedule_problems(section)

@@ -22,6 +22,7 @@ from orchestrator.file_server.users.spread import can_read_mounts, compare_accou
 from orchestrator.node.next_kernel import fetch_next_kernels
 from orchestrator.node.resync_readings import measure_resync_limits, running_resyncs
 from orchestrator.probes.clocks import CLOCKS, wary_of_clocks
+from orchestrator.probes.left_out import LEFT_OUT
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from states.abilities.preparation.plan import preparation_problems
 from states.abilities.symptoms.problems import ALARM_KINDS as SYMPTOM_KINDS
@@ -212,6 +213,7 @@ _PLAIN_PROBES: tuple[Probe, ...] = (
         slow=True,
     ),
     CLOCKS,
+    LEFT_OUT,
     Probe("set-up", _ask_set_up, slow=True),
     *(one for name in FOLDERS_WITH_PROBES for one in import_module(f"orchestrator.{name}.probe").PROBES),
 )

@@ -35,7 +35,6 @@ UNEXPANDED_VARIABLE = ProblemKind("unexpanded-variable", Severity.NOTICE)
 LEGACY_SSH = ProblemKind("legacy-ssh", Severity.NOTICE)
 SECRET_READABLE = ProblemKind("secret-readable", Severity.NOTICE)
 PAGE_ONLY_LOCAL = ProblemKind("page-only-local", Severity.NOTICE)
-NO_ALERTS = ProblemKind("no-alerts", Severity.NOTICE)
 PAGE_UNUSABLE = ProblemKind("page-unusable", Severity.WARNING)
 NAME_UNREAD = ProblemKind("name-unread", Severity.WARNING)
 STRAY_ADDRESSES = ProblemKind("stray-addresses", Severity.NOTICE)
@@ -49,7 +48,6 @@ async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> tupl
         *legacy_ssh_findings(config),
         *world_readable_findings(config),
         *status_page_access_findings(config),
-        *missing_alert_findings(config, facts),
         *await stray_dns_address_findings(config),
         *await upkeep_findings(remote, facts),
         *await as_found_findings(remote, facts),
@@ -105,23 +103,6 @@ def world_readable_findings(config: Config) -> Iterator[Problem]:
                 f"{path} has mode {mode & 0o777:04o}",
                 Advice("to protect it", ("chmod", "o=", str(path.absolute()))),
             )
-
-
-def missing_alert_findings(config: Config, facts: ClusterFacts) -> Iterator[Problem]:
-    """A note if a supervisor watches, or is to watch, and its alarms reach nobody."""
-    section = config.supervise
-    if (section.on_nodes or any(node.watcher for node in facts.nodes)) and not section.tells_somebody:
-        yield Problem(
-            NO_ALERTS,
-            "supervise",
-            "nobody is told if a server or a disk fails, or if the disk is full",
-            "cluster.toml has no channel in [supervise.alerts]",
-            advise_decision(
-                "write `apprise`, `mail_to`, `webhook` or `command` into [supervise.alerts], and try it with "
-                "`orchestrate test-alert`",
-                "how they are sent",
-            ),
-        )
 
 
 def status_page_access_findings(config: Config) -> Iterator[Problem]:

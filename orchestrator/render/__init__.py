@@ -204,7 +204,7 @@ def print_cluster_state(
 def _print_supervisor(config: Config, watching: SupervisorStatus, out: Console) -> None:
     if watching.watched is not None:
         print_wrapped(out, watching.sentence, "yellow" if watching.same_file is False else "")
-    if watching.same_file and not config.supervise.tells_somebody:
+    if watching.same_file and config.supervise.lacks_alerts and not config.is_file_server:  # else an alarm
         print_wrapped(out, NOBODY_IS_TOLD, "yellow")
 
 

@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 SPEC = LabSpec(nodes=2, disk=256, flavour="full", ctdb=True)
 A, B, SHARE = "10.99.0.50", "10.99.0.51", "share0"
 OFFERED = '[share.team]\npath = "team"\nguests = "write"\n\n[export.work]\npath = "work"\nwrite = ["10.99.0.0/24"]\n'
-ON_NODES = {"[ssh]": f"{OFFERED}\n[supervise]\non_nodes = true\n\n[ssh]"}
+ON_NODES = {"[ssh]": f"{OFFERED}\n[supervise]\nwithout = ['alerts', 'backup']\non_nodes = true\n\n[ssh]"}
 HELPER = "$(find /usr/lib* -name 'ctdb_takeover_helper*')"
 MODULE = "$(modinfo -n gfs2)"
 

@@ -18,7 +18,10 @@ pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 SPEC = LabSpec(nodes=2, disk=128, flavour="full", ctdb=True, client=True)
 ADDRESSES, MOUNT, DISK = ("10.99.0.50", "10.99.0.51"), "/srv/share0", "/dev/mapper/data"
 ALERTS = '[supervise.alerts]\ncommand = ["/bin/sh", "-c", "cat >>/root/alerts; echo >>/root/alerts"]\n'
-CHANGES = {"[ssh]": f"[supervise]\non_nodes = true\n{ALERTS}\n[ssh]", '"/dev/ubdb"': f'"{DISK}"'}
+CHANGES = {
+    "[ssh]": f"[supervise]\nwithout = ['alerts', 'backup']\non_nodes = true\n{ALERTS}\n[ssh]",
+    '"/dev/ubdb"': f'"{DISK}"',
+}
 KEEP_QUIET = """cat >/usr/local/bin/ctdb <<'END'
 #!/bin/sh
 [ "$1" = writekey ] || exec /usr/bin/ctdb "$@"

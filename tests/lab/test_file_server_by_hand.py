@@ -101,7 +101,7 @@ def test_it_is_described_stopped_started_and_watched_with_its_own_files(tmp_path
         assert "kept" in pair.sh(N1, READS)
         ask_everyday_questions(pair)
         pair.sh(N1, "systemctl stop smbd")
-        pair.at.write_text(pair.at.read_text() + '\n[supervise]\nlisten = ""\n')
+        pair.at.write_text(pair.at.read_text() + '\n[supervise]\nwithout = ["alerts", "backup"]\nlisten = ""\n')
         with pair.start("supervise") as supervisor:
             try:
                 pair.until(lambda: "kept" in pair.sh(N1, READS), "the supervisor starts smbd", 300)

@@ -25,7 +25,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 ADDRESS = "10.99.0.50"
 INIT = (
     f"echo lab | orchestrate init root@10.99.0.11 root@10.99.0.12 --disk {DISK} --address {ADDRESS} "
-    "--bmc 10.99.0.1:6231 --bmc 10.99.0.1:6232 --bmc-user admin --password-stdin"
+    "--bmc 10.99.0.1:6231 --bmc 10.99.0.1:6232 --bmc-user admin --password-stdin --alerts nowhere"
 )
 A_DAY_LATER = """
 import json, pathlib

@@ -19,7 +19,7 @@ NFS_ADDRESS, OTHER_ADDRESS = "10.99.0.50", "10.99.0.51"
 CHANGES = {
     "/srv/share0": "/srv/files",
     "minor = 1\n": "minor = 1\nskip_initial_sync = true\n",
-    "[samba]": '[export.work]\nwrite = ["10.99.0.0/24"]\n\n[supervise]\non_nodes = true\n\n[samba]',
+    "[samba]": '[export.work]\nwrite = ["10.99.0.0/24"]\n\n[supervise]\nwithout = ["alerts", "backup"]\non_nodes = true\n\n[samba]',
 }
 MOUNTS = {
     "/mnt/cifs50": f"-t cifs //{NFS_ADDRESS}/share0 -o guest,hard,nosharesock",

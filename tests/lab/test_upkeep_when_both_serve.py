@@ -28,7 +28,11 @@ done >>/run/confirmed.$1 2>>/run/errors </dev/null &
 def nodes(tmp_path_factory):
     folder = tmp_path_factory.mktemp("pair")
     with booted(folder / "lab", LabSpec(disk=256, flavour="full", ctdb=True, client=True)) as lab:
-        made = StackCluster(lab, folder, UNHURRIED | {"[samba]": "[supervise]\non_nodes = true\n\n[samba]"})
+        made = StackCluster(
+            lab,
+            folder,
+            UNHURRIED | {"[samba]": "[supervise]\nwithout = ['alerts', 'backup']\non_nodes = true\n\n[samba]"},
+        )
         made.up("-q")
         for address in ADDRESSES:
             assert made.sh(CLIENT, f"set -- {address}\n{WRITER}") == ""

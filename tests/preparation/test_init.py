@@ -11,15 +11,15 @@ from attrs import evolve
 from orchestrator.abilities.preparation.hardware import parse_hardware
 from orchestrator.abilities.preparation.look import needed_programs
 from orchestrator.abilities.preparation.new_config import remarks_on, render_new_pair
-from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_alerts
+from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_safeguards
+from orchestrator.cli.init_safeguards import safeguard_lines
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.stack_sections import lvm_size_in_bytes
 from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.errors import ConfigError, UserDeclinedError
-from orchestrator.probes.set_up import missing_alert_findings
+from orchestrator.probes.left_out import left_out_problems
 from orchestrator.text.output_sections import OutputSections
 from states.abilities.preparation.plan import new_volume_kib
-from states.model.facts import ClusterFacts
 from states.model.sizes import MIB, internal_metadata_kib
 from tests.preparation.init_support import BOTH, GIVEN, at_terminal, loaded
 from tests.preparation.servers_support import PRINTED, SERVERS, TYPED
@@ -33,7 +33,7 @@ def with_disks_of(kib):
 
 def test_the_file_of_the_readme_is_the_one_that_init_writes(ask):
     (shown,) = re.findall(r"```toml\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
-    assert render_new_pair(ask()).endswith(shown)
+    assert render_new_pair(evolve(ask(), drbd_secret="made-up-by-init")).endswith(shown)  # noqa: S106 - as shown
 
 
 def test_up_looks_for_all_programs_of_that_file(ask, tmp_path):
@@ -148,24 +148,42 @@ def test_bmcs_that_report_the_same_address_are_asked_for(ask, monkeypatch, capsy
 
 
 @pytest.mark.parametrize(
-    ("typed", "webhook", "apprise"),
+    ("typed", "webhook", "apprise", "repository"),
     [
-        ([""], "", ()),
-        (["https://chat.example.com/a"], "https://chat.example.com/a", ()),
-        (["me@example.com", "my phone", 'mailtos://me:a"b#@example.com'], "", ('mailtos://me:a"b#@example.com',)),
+        (["", "nowhere", "nowhere"], "", (), ""),
+        (
+            ["https://chat.example.com/a", "the cloud", "sftp:nas@vault:/b"],
+            "https://chat.example.com/a",
+            (),
+            "sftp:nas@vault:/b",
+        ),
+        (
+            ["me@example.com", "my phone", 'mailtos://me:a"b#@example.com', "none"],
+            "",
+            ('mailtos://me:a"b#@example.com',),
+            "",
+        ),
     ],
 )
-def test_alerts_go_where_the_answer_says_and_check_tells_if_that_is_nowhere(
-    ask, monkeypatch, tmp_path, typed, webhook, apprise
+def test_alerts_and_backups_go_where_the_answers_say_and_only_silence_is_warned_of(
+    ask, monkeypatch, tmp_path, typed, webhook, apprise, repository
 ):
+    def written(given):
+        return loaded(tmp_path, text + safeguard_lines(*ask_about_safeguards(given)))
+
     text, left = render_new_pair(ask()), list(typed)
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr(click.termui, "visible_prompt_func", lambda _: left.pop(0))
-    assert (ask_about_alerts(GIVEN), left) == ("", typed)
-    config = loaded(tmp_path, text + ask_about_alerts(NewPairOptions()))
+    assert [one.code for one in left_out_problems(written(GIVEN), is_supervised=False)] == ["no-backup", "no-alerts"]
+    config = written(NewPairOptions())
     assert (config.supervise.alerts.webhook, config.supervise.alerts.apprise, left) == (webhook, apprise, [])
-    found = [one.code for one in missing_alert_findings(config, ClusterFacts(()))]
-    assert found == ([] if webhook or apprise else ["no-alerts"])
+    assert (config.backup.repository, len(config.backup.password)) == (repository, 32 * bool(repository))
+    assert not list(left_out_problems(config, is_supervised=False))
+
+
+def test_each_pair_gets_a_secret_of_its_own(ask, tmp_path):
+    first, second = (loaded(tmp_path, render_new_pair(ask())).resource["r0"].shared_secret for _ in range(2))
+    assert (len(first), first == second) == (32, False)
 
 
 def test_names_and_passwords_stay_as_they_were_typed(ask, tmp_path):
@@ -181,7 +199,10 @@ def test_a_witness_or_nothing_takes_the_place_of_the_bmcs(ask, tmp_path, witness
 
 def test_an_alias_one_card_and_a_taken_group(ask, tmp_path):
     servers = tuple(evolve(one, addresses=one.addresses[:2], volume_groups=("pair",)) for one in SERVERS)
-    pair = ask(servers=servers, typed={name: SshDestination(f"to-{name}") for name in TYPED})
+    with pytest.raises(ConfigError, match=re.escape("Type the same with --replication 192.0.2.0/24")):
+        ask(servers=servers)
+    aliases = {name: SshDestination(f"to-{name}") for name in TYPED}
+    pair = ask(servers=servers, typed=aliases, replication="192.0.2.0/24")
     config = loaded(tmp_path, render_new_pair(pair))
     node = config.node["linux-nas02"]
     assert (node.address_on_nodes, node.replication_address) == ("192.0.2.12", "192.0.2.12")

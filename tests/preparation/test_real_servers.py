@@ -50,7 +50,8 @@ def test_the_copy_avoids_a_tunnel(ask, tmp_path, card, files):
     third = THIRD.format(card=card)
     assert str(ask(servers=servers_with(f"==addresses\n{OFFICE}{CABLE}{third}{cards}")).replication) == "203.0.113.0/24"
     without_cable = servers_with(f"==addresses\n{OFFICE}{third}{cards}")
-    assert str(ask(servers=without_cable).replication) == "192.0.2.0/24"
+    with pytest.raises(ConfigError, match=r"--replication 192\.0\.2\.0/24"):
+        ask(servers=without_cable)
     assert str(ask(servers=without_cable, replication="198.51.100.0/24").replication) == "198.51.100.0/24"
 
 
@@ -64,7 +65,8 @@ def test_a_bond_of_other_cards_takes_the_copy(ask, tmp_path):
     ("addresses", "clients"),
     [(OFFICE + IPV6.replace("eno1", "eno2"), "192.0.2.50"), (OFFICE + IPV6, "2001:db8::50")],
 )
-def test_the_copy_goes_over_ipv4(ask, tmp_path, addresses, clients):
+def test_the_copy_goes_over_ipv4(ask, tmp_path, monkeypatch, addresses, clients):
+    monkeypatch.setattr("orchestrator.cli.init_new_pair._confirm_shared_network", lambda _: None)
     pair = ask(servers=servers_with(f"==addresses\n{addresses}"), address=(clients,))
     assert loaded(tmp_path, render_new_pair(pair)).node["linux-nas01"].replication_address == "192.0.2.11"
     assert "shares the clients' network" in next(remarks_on(pair))

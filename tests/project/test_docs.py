@@ -197,7 +197,7 @@ def test_the_index_lists_every_page() -> None:
 
 @pytest.mark.parametrize(
     ("part", "most_words"),
-    [("Start", 5_300), ("Guide", 27_000), ("Emergencies", 7_600), ("Reference", 39_000), ("Internals", 8_500)],
+    [("Start", 5_300), ("Guide", 27_200), ("Emergencies", 7_600), ("Reference", 40_300), ("Internals", 8_500)],
 )
 def test_no_part_of_the_manual_outgrows_its_room(part: str, most_words: int) -> None:
     pages = set(re.findall(r"\]\(([\w/-]+\.md)", section("index.md", part)))

@@ -15,6 +15,7 @@ from fixtures.sim.layers.stack import SimStack
 from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.supervising import NAME, Watchman
 from fixtures.sim.transport import SimTransport
+from orchestrator.config import Config
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
@@ -120,6 +121,15 @@ def test_a_next_kernel_without_drbd_and_a_full_file_system(on_pair, layout):
         assert " is full: " in status.splitlines()[1]
 
     on_pair(layout, act)
+
+
+def test_a_file_server_without_backup_and_alerts(on_pair, monkeypatch):
+    monkeypatch.setattr(Config, "is_file_server", True)
+
+    async def act(pair):
+        assert "no backup" in await pair.all_tell(("no-backup", "warning"), ("no-alerts", "warning"))
+
+    on_pair("both serve", act)
 
 
 def test_a_verify_that_cannot_start(on_pair):

@@ -43,7 +43,7 @@ class Protection:
 @frozen
 class NewPair:
     """What was found and answered. `typed`: how each node is reached. `addresses`: those of the clients, one for each
-    server that serves."""
+    server that serves. `drbd_secret`: with it, DRBD accepts no other machine as its peer."""
 
     servers: tuple[Hardware, ...]
     typed: Mapping[str, SshDestination]
@@ -53,6 +53,7 @@ class NewPair:
     protection: Protection
     name: str
     share: str
+    drbd_secret: str = field(repr=False)
 
     @property
     def both_serve(self) -> bool:
@@ -143,7 +144,8 @@ def _unused_group(pair: NewPair, wished: str) -> str:
 
 
 def _resource_table(pair: NewPair, **keys: Value) -> str:
-    return _table("resource.r0", disk=f"/dev/{_unused_group(pair, 'pair')}/r0", verify_alg="crc32c", **keys)
+    disk = f"/dev/{_unused_group(pair, 'pair')}/r0"
+    return _table("resource.r0", disk=disk, verify_alg="crc32c", shared_secret=pair.drbd_secret, **keys)
 
 
 def _samba_table(**keys: Value) -> str:
@@ -200,7 +202,7 @@ def _remarks_on_disk(node: str, disk: FoundDisk) -> Iterator[str]:
 def remarks_on(pair: NewPair) -> Iterator[str]:
     """Yield a remark on each point in which the new pair is weaker, or `up` goes further, than the owner may expect."""
     if not has_own_cards(pair.servers, pair.replication, pair.clients):
-        yield "The copy shares the clients' network. A cable of its own between the servers is faster and safer."
+        yield "The copy shares the clients' network. A cable of its own between the servers is faster, and keeps it private."
     for server in pair.servers:
         for found in map(server.address_in, dict.fromkeys((pair.clients, pair.replication))):
             if found.is_dynamic:
