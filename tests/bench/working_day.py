@@ -30,11 +30,11 @@ from tests.lab.office import until
 from tests.lab.tutorial_support import held_addresses
 from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, Cost, Server
 
-SPEC = LabSpec(flavour="full", memory=2000, disk=4400, disks=2, client=True)
+SPEC = LabSpec(flavour="full", memory=2000, disk=4800, disks=2, client=True)
 LAYOUT_SECONDS, GOAL_TO_PACEMAKER = 900, 2.0
 LARGE_MIB, SMALL_FILES, SAVES, LISTED_FILES = 96, 40, 10, 12_000
 USERS, USERS_SECONDS = 20, 25
-DEFAULTS, FLUSHING, PAIR = "one Samba", "with sync always", "the pair"
+DEFAULTS, FLUSHING, ENCRYPTED, PAIR = "one Samba", "with sync always", "and encrypted", "the pair"
 BY_HAND = {BOTH_SERVE: HandMadeGfs2, ONE_SERVES: HandMadePair}
 WITHOUT_PORT_BLOCK = "cd /usr/lib/ocf/resource.d/heartbeat && cp Dummy portblock"
 """That agent matters only at a move, and it does not start on Debian unstable's User-Mode Linux."""
@@ -223,7 +223,8 @@ def measure(pair: Cluster, layout: str, results: Results, progress: Progress) ->
     """Returns the table of the listings."""
     ours = Server(day.ADDRESSES[layout])
     defaults, flushing = day.start_plain_server(pair, Desk(pair, ours, "").node)
-    servers = {DEFAULTS: defaults, FLUSHING: flushing, PAIR: ours, day.NAMES_LATER: ours}
+    encrypted = evolve(flushing, share="encrypted")
+    servers = {DEFAULTS: defaults, FLUSHING: flushing, ENCRYPTED: encrypted, PAIR: ours, day.NAMES_LATER: ours}
     desks = {name: Desk(pair, server, f"day{number}") for number, (name, server) in enumerate(servers.items())}
     for name, desk in desks.items():
         if name == day.NAMES_LATER:

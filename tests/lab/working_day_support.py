@@ -30,7 +30,7 @@ mount --mkdir {PLAIN_DISK} /srv/plain && chown {USER} /srv/plain && mkdir /run/p
 {{
     printf '%s\\n' '[global]' 'smb ports = {PLAIN_PORT}' 'read only = no' 'path = /srv/plain'
     printf '%s = /run/plain\\n' 'private dir' 'lock directory' 'state directory' 'cache directory' 'pid directory' 'ncalrpc dir'
-    printf '%s\\n' '[defaults]' '[flushing]' 'sync always = yes'
+    printf '%s\\n' '[defaults]' '[flushing]' 'sync always = yes' '[encrypted]' 'sync always = yes' 'smb encrypt = desired'
 }} >/run/plain/smb.conf
 printf '%s\\n' {PASSWORD} {PASSWORD} | smbpasswd -c /run/plain/smb.conf -s -a {USER}
 cp /usr/sbin/smbd /usr/sbin/plaind # the pair would take a second smbd for its own
