@@ -114,8 +114,9 @@ def test_names_with_a_line_break_are_recorded_and_judged(pair):
     assert mount_as_bob(pair)
     damage(pair, 0, 30)
     until(lambda: incidents(pair), "the alarm")
-    assert "line\nbreak" in pair.run("audit", "--user", "bob", "--json").json()["events"][0]["path"]
     restore_and_end(pair, wanted)
+    recorded = {one["path"] for one in pair.run("audit", "files/documents/A", "--json").json()["events"]}
+    assert (len(recorded) >= 20, all("line\nbreak" in path for path in recorded)) == (True, True), recorded
     pair.sh(serving(pair), f"rm -r {DOCUMENTS}/A")
 
 
