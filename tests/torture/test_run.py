@@ -70,7 +70,7 @@ def test_the_pair_on_which_both_serve_has_nothing_that_an_owner_would_not_write(
     assert "corosync" not in written
     assert set(written["resource"]["r0"]) == {"minor", "disk"}
     assert set(written["filesystem"]["files"]) == {"resource", "mount"}
-    assert set(written["supervise"]) == {"on_nodes", "alerts"}
+    assert set(written["supervise"]) == {"on_nodes", "alerts", "without"}
     assert not any("power_wait" in node["fence"]["options"] for node in written["node"].values())
 
 
