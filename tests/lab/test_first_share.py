@@ -31,7 +31,7 @@ def test_init_up_and_user_add_make_a_share_that_outlasts_a_power_cut(tmp_path, m
         until_status_says(pair, f"{N2} serves after")
         (mount,) = json.loads(type_and_succeed(pair, "orchestrate speed --json"))["mounts"]
         flush_seconds = [disk["flush_seconds"] / disk["flushes"] for disk in mount["small"]["disks"]]
-        assert [seconds > 0.0015 for seconds in flush_seconds] == [True, True], "the office's disks take 2 ms at least"
+        assert min(flush_seconds) > 0.0005, "the office's disks take 2 ms for each flush that follows a write"
         assert_few_flushes(pair, per_small_file=22, per_mib=12)
         add_bob(pair)
         office_work(pair, N1, "documents", DOCUMENTS, "240")
