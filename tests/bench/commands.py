@@ -223,7 +223,7 @@ ROWS = (
     Row("check", "orchestrate check", "", (0, 10)),
     Row("clients", "orchestrate clients", "user4", goal_seconds=1.5),
     Row("audit PATH", f"orchestrate audit {DOCUMENT}", "user4"),
-    Row("room", "orchestrate room", "Jahr 2000"),
+    Row("room", "orchestrate room", "files/Jahr 20"),
     Row("user add", "echo any-word | orchestrate user add --password-stdin newNUMBER", "new", most_runs=1),
     Row("up, nothing to do", "orchestrate up", "Files are served"),
     Row(
@@ -303,6 +303,7 @@ def main(layout: str, checkout: Path, words: tuple[str, ...], sizes: tuple[str, 
                 for row in (row for row in rows if row is not SPLIT_BRAIN):
                     progress.now(f"{size}: {row.name}")
                     column[row.name] = row.measure(office)
+                    click.echo(f"{size}: {row.name}: {column[row.name].seconds:.1f} s", err=True)
         if SPLIT_BRAIN in rows:
             progress.now(SPLIT_BRAIN.name)
             costs[office.size][SPLIT_BRAIN.name] = SPLIT_BRAIN.measure(office)
