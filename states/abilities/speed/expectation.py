@@ -11,8 +11,8 @@ from states.abilities.speed.limits import FASTER_DISKS, NAMES_LATER, SLOW_FLUSH_
 
 @frozen
 class Flushes:
-    """About how many flushes one SMB client waits for, a little below the counts of `tests.bench.working_day`, because
-    some flushes pass while the client prepares its next request."""
+    """The time that one SMB client waits, in flushes. It is taken from the speeds of `tests.bench.working_day`, and not
+    from its counts, because some flushes pass while the client prepares its next request."""
 
     per_small_file: float
     per_mib: float
@@ -21,8 +21,8 @@ class Flushes:
 def usual_flushes(*, both_serve: bool, sync_names: bool) -> Flushes:
     """Return the counts for a pair with versions."""
     if both_serve:
-        return Flushes(55, 20) if sync_names else Flushes(16, 1.5)
-    return Flushes(14, 1) if sync_names else Flushes(10, 1)
+        return Flushes(18, 2.5) if sync_names else Flushes(16, 2)
+    return Flushes(10, 2) if sync_names else Flushes(8, 2)
 
 
 def describe_slow_disks(flush_ms: Mapping[str, float], *, both_serve: bool, sync_names: bool) -> Iterator[str]:
