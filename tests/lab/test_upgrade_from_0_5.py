@@ -34,7 +34,7 @@ def test_one_up_brings_the_gain_and_keeps_the_incident_and_the_audit_log(tmp_pat
     if subprocess.run(["git", "cat-file", "-e", RELEASE], cwd=Path(__file__).parent, capture_output=True).returncode:
         pytest.skip(f"this checkout lacks the commit {RELEASE}")
     old = program_of_commit(RELEASE, tmp_path / "release")
-    with booted(tmp_path / "lab", LabSpec(flavour="full", memory=1000, disk=600, client=True)) as lab:
+    with booted(tmp_path / "lab", LabSpec(flavour="full", memory=1000, disk=1200, client=True)) as lab:
         monkeypatch.setenv("HOME", str(tmp_path))
         monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
         pair = Cluster(lab, tmp_path, at=tmp_path / "cluster.toml")
