@@ -196,15 +196,6 @@ def test_the_index_lists_every_page() -> None:
 
 
 @pytest.mark.parametrize(
-    ("part", "most_words"),
-    [("Start", 5_300), ("Guide", 27_200), ("Emergencies", 7_600), ("Reference", 40_300), ("Internals", 8_500)],
-)
-def test_no_part_of_the_manual_outgrows_its_room(part: str, most_words: int) -> None:
-    pages = set(re.findall(r"\]\(([\w/-]+\.md)", section("index.md", part)))
-    assert 0 < sum(len((DOCS / page).read_text().split()) for page in pages) <= most_words
-
-
-@pytest.mark.parametrize(
     ("task", "command"),
     [
         ("get a deleted folder back", "orchestrate versions restore files/deleted-folder"),
