@@ -1,24 +1,28 @@
-"""`orchestrate versions`: takes, lists, restores and deletes previous versions."""
+"""`orchestrate versions`: takes, lists, restores, hides and deletes previous versions."""
 
 from __future__ import annotations
 
 import json
+import os
 import shlex
-from collections.abc import AsyncIterator, Iterable, Mapping
+import string
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager
 from functools import partial
 from itertools import groupby
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import anyio
 import click
 
-from orchestrator.abilities.versions.copy_back import CHANGED, DELETED, FAILED, KEPT, NEW
+from orchestrator.abilities.versions.copy_back import CHANGED, DELETED, FAILED, HIDDEN, KEPT, NEW
 from orchestrator.abilities.versions.files import guard_settings
+from orchestrator.abilities.versions.hide import hide, read_lists, unhide
 from orchestrator.abilities.versions.pair import VersionedPair, delete_versions, look_at_versions, resume_writes
 from orchestrator.abilities.versions.paths import (
     PathInMount,
+    as_typed,
     format_time,
     parse_path,
     parse_time,
@@ -46,14 +50,18 @@ from states.model.size_format import format_size
 
 SOMETHING_TO_DO = 10
 SHOWN_NAMES = 10
+PLAIN = f"{string.ascii_letters}{string.digits}/._- "
 KEPT_WORDS = "  kept, as the last one before ransomware"
 PLANNED = {
     NEW: "bring back",
     CHANGED: "overwrite",
     DELETED: "delete",
     KEPT: "leave, as they are newer",
+    HIDDEN: "leave, as they are hidden (see --with-hidden)",
     FAILED: "cannot restore",
 }
+
+Result = TypeVar("Result")
 
 json_option = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 yes_option = click.option("--yes", is_flag=True, help="Do not ask.")
@@ -285,7 +293,7 @@ def changes_to_json(changes: dict[str, Any]) -> dict[str, object]:
 def _print_restored(pair: VersionedPair, path: str, at: int, changes: dict[str, Any]) -> None:
     part = "only a part of " if FAILED in changes["counts"] else ""
     done = f"Restored {part}{shown(path)} from the version of {format_time(at)}."
-    click.echo("\n".join((done, *lines_of_changes(changes, {FAILED: PLANNED[FAILED]}))))
+    click.echo("\n".join((done, *lines_of_changes(changes, {kind: PLANNED[kind] for kind in (HIDDEN, FAILED)}))))
     if pair.is_stopped:
         command = "ransomware end" if pair.kept else "versions resume"
         click.echo(add_current_config_flag(f"Clients can still only read. To let them write: orchestrate {command}"))
@@ -310,6 +318,7 @@ def shown(path: str) -> str:
 @click.option(
     "--discard-newer", is_flag=True, help="If room is short: take no version first, and delete all later ones."
 )
+@click.option("--with-hidden", is_flag=True, help="Also restore hidden paths, with the rights that they had then.")
 @click.option("--plan", "only_plan", is_flag=True, help="Only show what would be restored. Changes nothing.")
 @yes_option
 @json_option
@@ -321,6 +330,7 @@ def restore(
     to: str | None,
     delete: bool,
     discard_newer: bool,
+    with_hidden: bool,
     only_plan: bool,
     yes: bool,
     as_json: bool,
@@ -330,8 +340,8 @@ def restore(
     PATH begins with the name of a share or an export: files/letters/offer.odt. You can also paste it from Windows,
     in single quotation marks.
 
-    It shows what it will do, and asks. Before it overwrites anything, it takes a version. Users and passwords stay as they
-    are. If the command is interrupted, type it again: it continues."""
+    It shows what it will do, and asks. Before it overwrites anything, it takes a version. Users, passwords and hidden
+    paths stay as they are. If the command is interrupted, type it again: it continues."""
     config, settings = read_versions_config(obj)
     source, target = parse_path(config, path), parse_path(config, path if to is None else to)
     if to is not None:
@@ -342,7 +352,7 @@ def restore(
     async def compare() -> tuple[VersionedPair, RestoreRequest, dict[str, Any]]:
         async with open_pair(config) as pair:
             spelled, at = await _find_source(pair, source, path, time)
-            request = RestoreRequest(spelled, spelled if to is None else target, at, delete, discard_newer)
+            request = RestoreRequest(spelled, spelled if to is None else target, at, delete, discard_newer, with_hidden)
             return pair, request, await run_with_busy_notice("comparing the files", partial(request.compare, pair))
 
     pair, request, changes = anyio.run(compare)
@@ -371,6 +381,95 @@ def restore(
     if only_plan and count:
         return SOMETHING_TO_DO
     return StepFailedError.code if FAILED in changes["counts"] else 0
+
+
+# -- hide, unhide, hidden ----------------------------------------------------------------------------------------------
+
+
+def _on_pair(
+    config: Config, notice: str, work: Callable[[VersionedPair], Awaitable[Result]]
+) -> tuple[Result, list[str]]:
+    """Return the result, and the nodes that cannot be reached."""
+
+    async def run() -> tuple[Result, list[str]]:
+        async with open_pair(config) as pair:
+            result = await run_with_busy_notice(notice, partial(work, pair))
+        return result, [node for node in config.storage_nodes if node not in pair.reachable]
+
+    return anyio.run(run)
+
+
+def _print_told(lines: list[str], absent: list[str], document: dict[str, object], *, as_json: bool) -> None:
+    lines += [f"{node} cannot be reached. It learns this from the other node when it is back." for node in absent]
+    click.echo(json.dumps({**document, "not_reached": absent}) if as_json else "\n".join(lines))
+
+
+@versions.command(name="hide")
+@click.argument("path")
+@json_option
+@click.pass_obj
+def hide_path(obj: dict[str, Path | None], path: str, as_json: bool) -> int:
+    """Keep all clients from reading a file or folder in any version, also in later ones.
+
+    PATH begins with the name of a share or an export: files/salaries.xlsx. The present file stays as it is, and nothing is
+    deleted."""
+    config, _ = read_versions_config(obj)
+    typed = parse_path(config, path)
+    (place, count), absent = _on_pair(config, "hiding", partial(hide, place=typed, now=wall_clock()))
+    spelled = place.as_typed("/".join(place.names))
+    lines = [
+        f"{shown(spelled)} is hidden in {_count(count, 'version')}, and in all later ones.",
+        f"To undo that: {_command('unhide', spelled)}",
+    ]
+    _print_told(lines, absent, {"path": spelled, "versions": count}, as_json=as_json)
+    return 0
+
+
+@versions.command(name="unhide")
+@click.argument("path")
+@json_option
+@click.pass_obj
+def unhide_path(obj: dict[str, Path | None], path: str, as_json: bool) -> int:
+    """Let clients read a hidden path again, with the rights that it has in each version."""
+    config, _ = read_versions_config(obj)
+    typed = parse_path(config, path)
+    above, absent = _on_pair(config, "showing it", partial(unhide, place=typed, now=wall_clock()))
+    folders = [as_typed(config, one.path) for one in above]
+    lines = [f"It stays hidden with the folder {shown(one)}." for one in folders] or [f"{shown(path)} is shown again."]
+    _print_told(lines, absent, {"hidden_with": folders}, as_json=as_json)
+    return 0
+
+
+@versions.command(name="hidden")
+@json_option
+@click.pass_obj
+def list_hidden(obj: dict[str, Path | None], as_json: bool) -> int:
+    """List the hidden paths. Changes nothing."""
+    config, _ = read_versions_config(obj)
+    lists, absent = _on_pair(config, "asking the nodes", read_lists)
+    lines, rows = [], []
+    for one in lists.decisions:
+        path, lacking = as_typed(config, one.path), lists.nodes_without(one)
+        if one.is_hidden:
+            lines.append(f"{format_time(one.at)}  {shown(path)}")
+            rows.append({"path": path, "at": one.at, "not_on": lacking})
+        command = _command("hide" if one.is_hidden else "unhide", path)
+        lines += [f"{node} has missed a command. Type it again: {command}" for node in lacking]
+    lines = [*(lines or ["No path is hidden."]), *(f"{node} cannot be asked." for node in absent)]
+    document = {"hidden": rows, "not_reached": absent}
+    click.echo(json.dumps(document) if as_json else "\n".join(lines))
+    return 0
+
+
+def _command(word: str, path: str) -> str:
+    return f"{add_current_config_flag(f'orchestrate versions {word}')} {'-- ' * path.startswith('-')}{_quoted(path)}"
+
+
+def _quoted(path: str) -> str:
+    """Return a path as a word for bash or zsh that cannot steer a terminal."""
+    if path.isprintable():
+        return shlex.quote(path)
+    return "$'" + "".join(chr(one) if chr(one) in PLAIN else f"\\x{one:02x}" for one in os.fsencode(path)) + "'"
 
 
 # -- delete, resume ----------------------------------------------------------------------------------------------------

@@ -12,7 +12,7 @@ import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.versions import guard, on_node, places, take, writers
+from orchestrator.abilities.versions import guard, hidden_exchange, on_node, places, take, writers
 from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
 from orchestrator.abilities.versions.store import ThinVolume, VersionStore
@@ -42,6 +42,7 @@ def store(tmp_path, monkeypatch):
         monkeypatch.setattr(module, "run", Mock())
     use_records_in(tmp_path, monkeypatch)
     monkeypatch.setattr(guard, "run_on_peer", Mock())
+    monkeypatch.setattr(hidden_exchange, "run_on_peer", Mock(return_value=""))
     monkeypatch.setattr(guard, "CLOCK_DOUBTED_FILE", tmp_path / "clock-doubted")
     monkeypatch.setattr(guard, "backup_snapshot_time", Mock(return_value=None))
     monkeypatch.setattr(writers, "install_free_room_program", Mock())
@@ -252,4 +253,4 @@ def test_a_version_that_gives_way_while_it_is_mounted_is_no_fault(store, monkeyp
     store.list_snapshots.return_value, store.active_versions.return_value = ([1], []), [1]
     store.mount.side_effect, store.is_released.side_effect = NodeError("blkid: exit 2"), [False, True]
     assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
-    store.mount.assert_called_once_with(1)
+    store.mount.assert_called_once_with(1, guard.place_to_mount)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import struct
 import subprocess
+from contextlib import nullcontext
 from functools import partial
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
@@ -52,7 +53,7 @@ def node_files(tmp_path, monkeypatch):
 def test_an_xfs_is_mounted_with_the_quotas_that_it_had(tmp_path, monkeypatch, version, flags, options):
     (tmp_path / "device").write_bytes(struct.pack(">4s96xH74xH334x", b"XFSB", version, flags))
     monkeypatch.setattr(store, "run", Mock(return_value="xfs\n"))
-    store._mount(tmp_path / "device", places.version_folder("files", NOW), NOW)
+    store._mount(tmp_path / "device", places.version_folder("files", NOW), NOW, lambda *_: nullcontext(tmp_path))
     assert store.run.call_args.args[4] == f"ro,nosuid,nodev,noexec,nouuid,norecovery{options}"
 
 

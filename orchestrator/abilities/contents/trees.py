@@ -66,7 +66,9 @@ async def look_at_trees(config: Config, transport: Transport) -> Trees:
         for name, stamp in VERSION.findall(text):
             if (at := places.time_of(stamp)) is not None:
                 known = versions.setdefault(name, {})
-                first = known.setdefault(at, Tree(node, str(places.version_folder(name, at)), at))
+                top = places.whole_folder(name, at)  # it has the hidden paths
+                top = top if f" {top} " in text else places.version_folder(name, at)
+                first = known.setdefault(at, Tree(node, str(top), at))
                 if first.node != node and said[first.node].startswith("live ") == text.startswith("live "):
                     known[at] = evolve(first, twin=node)
     unasked = {node: complaint_of(one) for node, one in outcomes.items() if node not in said}

@@ -67,7 +67,7 @@ class Commands:
         """Return the files of one version that are damaged in another one, up to as many as raise the alarm."""
         began = time.monotonic()
         tops = {
-            one.name: (places.version_folder(one.name, old), places.version_folder(one.name, new))
+            one.name: (places.whole_version(one.name, old), places.whole_version(one.name, new))
             for one in self.settings.mounts
         }
         return {"damaged": damage_up_to_alarm(tops, old), "seconds": time.monotonic() - began}

@@ -24,7 +24,7 @@ from orchestrator.abilities.ransomware.samples import read_sample
 from orchestrator.abilities.ransomware.watch import Reader
 from orchestrator.abilities.versions.background import Job, log
 from orchestrator.abilities.versions.peer import run_on_peer
-from orchestrator.abilities.versions.places import version_folder
+from orchestrator.abilities.versions.places import whole_version
 from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.text.utc_time import format_utc
 from states.abilities.ransomware.damage import FileSample
@@ -243,4 +243,4 @@ class Protection:
     def _sample_before(self, path: str, at: float) -> FileSample | None:
         name, _, rest = path.partition("/")
         version = max((one for one in self.versions if one <= at), default=None)
-        return None if version is None else read_sample(version_folder(name, version), rest)
+        return None if version is None else read_sample(whole_version(name, version), rest)

@@ -19,7 +19,7 @@ from orchestrator.abilities.ransomware.compare import find_damage
 from orchestrator.abilities.ransomware.samples import NewFiles, read_sample
 from orchestrator.abilities.ransomware.watch import LEAD_SECONDS
 from orchestrator.abilities.versions.copy_back import FAILED, KEPT, Changes, CopyBack, folder_at, status_of
-from orchestrator.abilities.versions.places import version_folder
+from orchestrator.abilities.versions.places import whole_version
 from orchestrator.abilities.versions.store import read_note, replace_file, run, sync_paths
 from orchestrator.config.share import STATE_FOLDER
 from states.abilities.ransomware.damage import looks_saved_again, may_be_damaged, weigh_damage
@@ -61,7 +61,7 @@ class Undo:
         return self.top / STATE_FOLDER / places.UNFINISHED_NAME
 
     def _old_top(self, at: int) -> Path:
-        return version_folder(self.mount, at)
+        return whole_version(self.mount, at)
 
     def plan(self, incidents: Sequence[Incident], others: Sequence[Incident] = (), *, compares: bool = True) -> None:
         """`others`: incidents that are decided by themselves, so their files stay. Without `compares`, only an incident

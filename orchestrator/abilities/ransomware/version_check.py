@@ -17,7 +17,7 @@ from orchestrator.abilities.ransomware.compare import damage_up_to_alarm
 from orchestrator.abilities.ransomware.protection import Protection
 from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.background import Job
-from orchestrator.abilities.versions.places import on_node_program, version_folder
+from orchestrator.abilities.versions.places import on_node_program, version_folder, whole_version
 from orchestrator.abilities.versions.store import mount_points, read_note, replace_file, run
 from states.abilities.ransomware.damage import ALARM_WEIGHT, LAST_CHANCE_WEIGHT, SURE
 from states.abilities.versions.room import DAY_SECONDS
@@ -135,7 +135,7 @@ class VersionCheck:
         mounted = [one for one in mounts if one.real_path in self.protection.mounted]
         try:
             if mounted:
-                tops = {one.name: (version_folder(one.name, at), Path(one.real_path)) for one in mounted}
+                tops = {one.name: (whole_version(one.name, at), Path(one.real_path)) for one in mounted}
                 suspects = self._suspects_with(damage_up_to_alarm(tops, at, began + seconds), at)
                 if not self._raises_alarm(suspects):
                     self._raises_alarm([one for one in suspects if one[1] >= SURE and one[2] == at], LAST_CHANCE_WEIGHT)

@@ -39,6 +39,7 @@ FATAL_ERRORS = (errno.ENOSPC, errno.EIO, errno.EROFS)
 """They would hit every further file, too."""
 READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
 NEW, CHANGED, DELETED, KEPT, FAILED = "new", "changed", "deleted", "kept", "failed"
+HIDDEN = "hidden"
 
 Names = tuple[str, ...]
 
@@ -156,6 +157,7 @@ class CopyBack:
     _first_names: dict[int, Names] = Factory(dict)  # of files with several names, by their inode in the version
     _unlinked: set[int] = Factory(set)  # inodes that have lost one of several names
     _threads: SideBySide = Factory(lambda self: SideBySide(THREADS if self.room else 0), takes_self=True)
+    _old_device: int = Factory(lambda self: os.fstat(self.old_top).st_dev, takes_self=True)
     _one_at_a_time: threading.Lock = Factory(threading.Lock)
 
     def run(self, source: Names, target: Names) -> Changes:
@@ -210,7 +212,7 @@ class CopyBack:
         for depth, name in enumerate(names, 1):
             with folder_at(self.old_top, names[:depth]) as old, folder_at(self.top, names[: depth - 1]) as above:
                 now = status_of(above, name)
-                if old is None or (now is not None and stat.S_ISDIR(now.st_mode)):
+                if old is None or self._is_cover(os.fstat(old)) or (now is not None and stat.S_ISDIR(now.st_mode)):
                     continue
                 if now is not None:
                     raise NotADirectoryError(
@@ -241,6 +243,10 @@ class CopyBack:
         if self.only_adds:
             raise FileExistsError(errno.EEXIST, "it has changed since the files were compared")
 
+    def _is_cover(self, old: os.stat_result) -> bool:
+        """Whether this stands in the place of a hidden path. Such a path would come back with its old rights."""
+        return old.st_dev != self._old_device
+
     def _names_in(self, folder: int) -> list[str]:
         """List a folder, without the server's own folders. Those hold the users and passwords, which must never go back
         in time."""
@@ -253,7 +259,7 @@ class CopyBack:
         if above is None:
             return
         with self._noting_failure(names), folder_at(old_above, [old_name]) as old, folder_at(above, [name]) as folder:
-            if old is None or folder is None:
+            if old is None or folder is None or self._is_cover(os.fstat(old)):
                 return
             with os.scandir(old) as entries:
                 is_folder = {entry.name: entry.is_dir(follow_symlinks=False) for entry in entries}
@@ -291,6 +297,9 @@ class CopyBack:
         """Restore one name, and everything below it. `above` is None only while changes are counted."""
         with self._noting_failure(names):
             old, now = os.stat(old_name, dir_fd=old_above, follow_symlinks=False), status_of(above, name)
+            if self._is_cover(old):
+                self.changes.add(HIDDEN, names)
+                return
             if above is not None and now is not None and stat.S_IFMT(now.st_mode) != stat.S_IFMT(old.st_mode):
                 if not self.deletes:
                     raise FileExistsError(

@@ -24,6 +24,8 @@ from orchestrator.abilities.versions import places, room_records, writers
 from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.background import Job, log
 from orchestrator.abilities.versions.backup_snapshot import backup_snapshot_time, end_backup
+from orchestrator.abilities.versions.hidden_exchange import HiddenExchange
+from orchestrator.abilities.versions.hiding import place_to_mount
 from orchestrator.abilities.versions.peer import run_on_peer
 from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.abilities.versions.store import (
@@ -111,6 +113,7 @@ class Guard:
     store: VersionStore
     protection: Protection = Factory(lambda self: Protection(self.settings, self.node), takes_self=True)
     check: VersionCheck = Factory(lambda self: VersionCheck(self.protection), takes_self=True)
+    hidden: HiddenExchange = Factory(lambda self: HiddenExchange(self.settings, self.node), takes_self=True)
     _releasing: Job = Factory(lambda: Job(1))
     _resuming: Job = Factory(lambda: Job(5))
     _closing_shares: Job = Factory(lambda: Job(2))
@@ -149,6 +152,7 @@ class Guard:
             if time.monotonic() >= self._report_at or places.CHANGED_FILE.exists() or self.protection.has_news:
                 self._do_routine(volume)
             self.protection.turn()
+            self.hidden.turn()
             time.sleep(self._pause_seconds(volume))  # between two readings of the pool
 
     def _pause_seconds(self, volume: ThinVolume | None) -> float:
@@ -319,6 +323,7 @@ class Guard:
             self._closing_exports,
             self._telling,
             self._tidying,
+            self.hidden,
         )
         failures = self._stop_failure, *(job.failure for job in jobs), self.protection.failure, self.check.failure
         standing = (evolve(one, touches=(), cut=(), examples=one.examples[:1]) for one in self.protection.incidents)
@@ -336,6 +341,7 @@ class Guard:
             "incidents": [one.to_json() for one in standing if not one.ended_at],
             "locked_out": sorted(one.key for one in self.protection.enforcer.held),
             "marked": list(self.protection.marked(self.store.mounted_versions()).items()),
+            "hidden": self.hidden.digest,
             "gave_way": room_records.versions_that_gave_way(),
             "writable_bytes": self._writable_bytes,
             "cut": self._cut if writers.stopped_by() else {},
@@ -433,7 +439,7 @@ class Guard:
 
     def _mount_unless_released(self, at: int) -> None:
         try:
-            self.store.mount(at)
+            self.store.mount(at, place_to_mount)
         except (NodeError, OSError):
             if not self.store.is_released(at):  # it may have given way since it was listed
                 raise

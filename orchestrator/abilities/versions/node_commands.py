@@ -17,7 +17,7 @@ from orchestrator.transport import CommandExited, Transport
 
 LIMIT_SECONDS = 30 * 86400.0
 SILENCE_SECONDS = 3600.0
-READING = ("history", "audit.search")
+READING = ("history", "hidden", "is_link", "audit.search")
 LONGEST_REQUEST = 20_000
 """A longer one goes through a file, because a command line is limited."""
 

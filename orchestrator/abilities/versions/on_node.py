@@ -20,7 +20,7 @@ from orchestrator.abilities.clients.holders import FileHolders
 from orchestrator.abilities.placing.on_node import opened
 from orchestrator.abilities.ransomware import places as ransomware_places
 from orchestrator.abilities.ransomware.records import read_incidents, read_mass_changes
-from orchestrator.abilities.versions import places, writers
+from orchestrator.abilities.versions import covers, hiding, places, writers
 from orchestrator.abilities.versions.answers import NodeError, answer
 from orchestrator.abilities.versions.backup_snapshot import backup_snapshot_time, end_backup
 from orchestrator.abilities.versions.copy_back import CopyBack, folder_at, status_of
@@ -36,6 +36,7 @@ from orchestrator.abilities.versions.store import (
 from orchestrator.text.node_parts import PLACES
 from states.abilities.ransomware.incident import kept_versions
 from states.abilities.ransomware.mass_change import marked_versions
+from states.abilities.versions.hidden import Hiding, parse_hidings
 from states.abilities.versions.room import Room, Snapshots
 
 BACKUP_END_SECONDS = 120.0
@@ -67,9 +68,7 @@ class Commands:
     def history(self, mount: str, names: list[str], only_versions: bool = False) -> list[dict[str, object]]:
         """Return a row for one path in each version, and a last row for the mount, whose time is None. If the path
         exists nowhere, that last row may have its `spelling`, or `similar` paths. A standby has `only_versions`."""
-        tops: dict[int | None, str] = {
-            at: str(places.version_folder(mount, at)) for at in self.store.mounted_versions()
-        }
+        tops: dict[int | None, str] = {at: str(places.whole_version(mount, at)) for at in self.store.mounted_versions()}
         tops = {at: path for at, path in tops.items() if path in mount_points()}
         tops |= {} if only_versions else {None: self._mount(mount).real_path}
         rows: list[dict[str, object]] = []
@@ -97,10 +96,14 @@ class Commands:
         writes: bool,
         only_adds: bool = False,
         kept_at: int | None = None,
+        with_hidden: bool = False,
     ) -> object:
         """Restore `source` from the version `at` to `target`, and return the changes. Without `writes`, the changes are
         only counted. `kept_at`: when a version was taken for this restore. Files that were saved later are spared."""
-        path, old_path = self._mount(mount).path, str(places.version_folder(mount, at))
+        path = self._mount(mount).path
+        old_path = str((places.whole_version if with_hidden else places.version_folder)(mount, at))
+        if not with_hidden and any(covers.is_within(source, one) for one in hiding.hidden_paths(mount)):
+            raise NodeError("that path is hidden. With --with-hidden, it comes back with the rights that it had then")
         with restoring(at) as on_progress, ExitStack() as stack:
             if old_path not in mount_points():
                 raise NodeError("it no longer has that version")
@@ -113,6 +116,25 @@ class Commands:
         if writes:
             run("sync", "-f", path)
         return changes_to_json(changes)
+
+    def hidden(self) -> list[Hiding]:
+        """Return this node's decisions about hidden paths."""
+        return hiding.read_hidings()
+
+    def is_link(self, mount: str, names: list[str]) -> bool:
+        """Whether the path is a symbolic link in any version."""
+        for at in self.store.mounted_versions():
+            if (path := str(places.whole_version(mount, at))) in mount_points():
+                with opened(path, FOLDER) as top, folder_at(top, names[:-1]) as folder:
+                    if (found := status_of(folder, names[-1])) is not None and stat.S_ISLNK(found.st_mode):
+                        return True
+        return False
+
+    def learn_hidden(self, hidings: list[list[object]]) -> None:
+        """Add these decisions to this node's, and return when its versions follow them."""
+        hiding.learn(parse_hidings(hidings))
+        hiding.follow_list()
+        places.CHANGED_FILE.touch()
 
     def uninstall(self) -> None:
         """Let all clients write, and remove the records of the guard, which has ended. The audit log stays."""

@@ -14,9 +14,11 @@ OPTIONS = (
 )
 
 
-def run_on_peer(settings: GuardSettings, node: str, script: str) -> None:
-    """Run a shell script as root on the other node. `node`: the name of this one. Raises NodeError."""
+def run_on_peer(settings: GuardSettings, node: str, script: str) -> str:
+    """Run a shell script as root on the other node, and return its output. `node`: the name of this one. Raises
+    NodeError."""
     ssh = ("ssh", "-F", "/dev/null", "-i", f"{NODE_FOLDER}/key", *(f"-o{one}" for one in OPTIONS))
     for name, login, address, port in map(str.split, read_note(NODE_FOLDER / "peers").splitlines()):
         if name != node and name in settings.volumes:
-            run(*ssh, "-p", port, "-l", login, address, "sh" if login == "root" else "sudo -n sh", stdin=script)
+            return run(*ssh, "-p", port, "-l", login, address, "sh" if login == "root" else "sudo -n sh", stdin=script)
+    return ""

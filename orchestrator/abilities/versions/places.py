@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -14,6 +15,8 @@ SETTINGS_FILE = NODE_FOLDER / "versions.json"
 PROGRAM = f"{PLACES['PROGRAM_FOLDER']}/orchestrate"
 MOUNTS_DIR = Path("/run/orchestrate-versions")
 """/NAME/@GMT-TIME. smbd enters it as the client's user, so it is not in the folder of our records."""
+WHOLE = ".whole"
+"""A folder in MOUNTS_DIR for root alone. /NAME/@GMT-TIME: a version with its hidden paths, if any are hidden."""
 
 NOTES_DIR = Path(RUN, "versions")
 REPORT_FILE = NOTES_DIR / "report"  # UPTIME JSON
@@ -26,6 +29,8 @@ STOP_WANTED_FILE = NOTES_DIR / "stop-wanted"  # the other node's name; until wri
 RESTORING_FILE = NOTES_DIR / "restoring"  # the version that a restore has read last; locked while it reads
 REQUEST_FILE = NOTES_DIR / "request"  # the last one that was too long for a command line
 TRIMMED_FILE = NOTES_DIR / "trimmed"  # the bytes that the volume took of its pool beyond its files, after the last trim
+COVERS_LOCK_FILE = NOTES_DIR / "covering"  # locked while paths are hidden or shown
+COVERED_FILE = NOTES_DIR / "covered"  # the text of HIDDEN_FILE that the mounted versions follow
 ROOM_FILE = MOUNTS_DIR / ".room"  # the KiB that clients can write before a stop; while there can be one
 
 STOPPED_FILE = Path(STATE, "writes-stopped.conf")  # "# NODE", then lines for each share; until `versions resume`
@@ -33,6 +38,7 @@ LOST_FILE = Path(STATE, "versions-lost")  # when a protected version was last de
 CUT_FILE = Path(STATE, "writes-cut")  # JSON: the files that were open for writing at that stop, with their writers
 GAVE_WAY_FILE = Path(STATE, "versions-gave-way")  # lines VERSION DELETED-AT
 READINGS_FILE = Path(STATE, "versions-room")  # lines VERSION USED-BYTES ALL-BYTES OLDEST-VERSION
+HIDDEN_FILE = Path(STATE, "versions-hidden")  # JSON: the paths that were hidden, or shown again
 LAST_FILE = Path(STATE, "last", "version")  # the time of the newest version
 
 STAMP = "%Y.%m.%d-%H.%M.%S"
@@ -66,6 +72,23 @@ def snapshot_name(volume: str, at: int) -> str:
 def version_folder(name: str, at: int) -> Path:
     """Return the folder on which a version is mounted. `name`: of a service or a file system."""
     return MOUNTS_DIR / name / f"@GMT-{stamp_of(at)}"
+
+
+def version_of_folder(path: str) -> tuple[str, int] | None:
+    """Return the name and the time for which `version_folder` gives this path; None for any other path."""
+    name, _, stamp = path.removeprefix(f"{MOUNTS_DIR}/").partition("/@GMT-")
+    return None if "/" in name or (at := time_of(stamp)) is None else (name, at)
+
+
+def whole_folder(name: str, at: int) -> Path:
+    """Return the folder on which a version is mounted once more if paths are hidden."""
+    return MOUNTS_DIR / WHOLE / version_folder(name, at).relative_to(MOUNTS_DIR)
+
+
+def whole_version(name: str, at: int) -> Path:
+    """Return a folder in which root reads all of a version, with its hidden paths."""
+    whole = whole_folder(name, at)
+    return whole if os.path.ismount(whole) else version_folder(name, at)
 
 
 def mapper_name(volume: str) -> str:

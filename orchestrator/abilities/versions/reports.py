@@ -114,5 +114,6 @@ def _parse_report(node: str, text: str) -> GuardReport:
         writable_bytes=found.get("writable_bytes"),
         locked_out=frozenset(found.get("locked_out", ())),
         marked={at: MassChange(*change) for at, change in found.get("marked", ())},
+        hidden=found.get("hidden", ""),
         cut=tuple(found.get("cut", {}).items()),
     )

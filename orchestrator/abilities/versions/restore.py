@@ -38,13 +38,14 @@ def weight_of(changes: Changes) -> int:
 @frozen
 class RestoreRequest:
     """What is to come back from the version `at`. `deletes`: also what that version lacks. `discards`: the owner gives
-    up what is overwritten, and all later versions."""
+    up what is overwritten, and all later versions. `with_hidden`: hidden paths come back, too."""
 
     source: PathInMount
     target: PathInMount
     at: int
     deletes: bool
     discards: bool
+    with_hidden: bool = False
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -52,6 +53,7 @@ class RestoreRequest:
         source, target = (place.as_typed("/".join(place.names)) for place in (self.source, self.target))
         words = [source, "--at", format_time(self.at)]
         words += ["--to", target] if self.target != self.source else []
+        words += ["--with-hidden"] * self.with_hidden
         return (*words, *["--delete"] * self.deletes, *["--discard-newer"] * self.discards)
 
     async def compare(self, pair: VersionedPair) -> Changes:
@@ -104,6 +106,7 @@ class RestoreRequest:
     async def _call(
         self, pair: VersionedPair, progress: Callable[[dict[str, int]], None], *, writes: bool, **more: int
     ) -> Changes:
+        more |= {"with_hidden": True} if self.with_hidden else {}
         changes: Changes = await run_on_node(
             pair.remote.transport,
             pair.serving_node(self.at),

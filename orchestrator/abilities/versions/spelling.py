@@ -17,7 +17,8 @@ MOST_COMPARED = 5000
 """difflib needs several seconds for 100,000 names."""
 
 
-def _folded(name: str) -> str:
+def folded(name: str) -> str:
+    """Return the form that all spellings of a name have in common."""
     return fold_case(unicodedata.normalize("NFC", name))
 
 
@@ -35,7 +36,7 @@ def spelling_of(top: int, names: Sequence[str]) -> list[str]:
             return []
     spelled: list[str] = []
     for name in (part for typed in names for part in typed.split("\\") if part):
-        alike = [one for one in _names_in(top, spelled) if _folded(one) == _folded(name)]
+        alike = [one for one in _names_in(top, spelled) if folded(one) == folded(name)]
         if not alike or (not spelled and min(alike) in HIDDEN_FOLDERS):
             return []
         spelled.append(name if name in alike else min(alike))
@@ -55,7 +56,7 @@ def similar_paths(tops: Sequence[int], names: Sequence[str]) -> list[str]:
     for depth, name in enumerate(names):
         there = {one for top in tops for one in _names_in(top, names[:depth]) if depth or one not in HIDDEN_FOLDERS}
         if name not in there:
-            typed, by_folded = _folded(name), {_folded(one): one for one in sorted(there)}
+            typed, by_folded = folded(name), {folded(one): one for one in sorted(there)}
             alike = [one for one in by_folded if typed in one] or _close_matches(typed, sorted(by_folded))
             return ["/".join((*names[:depth], by_folded[one])) for one in alike[:MOST_SIMILAR]]
     return []

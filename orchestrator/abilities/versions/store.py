@@ -9,8 +9,8 @@ import re
 import struct
 import subprocess
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 
 from attrs import frozen
@@ -18,6 +18,7 @@ from attrs import frozen
 from orchestrator.abilities.recovery.lvm_metadata import LvmError, parse_logical_volumes
 from orchestrator.abilities.versions import places
 from orchestrator.abilities.versions.answers import NodeError
+from orchestrator.abilities.versions.covers import covered_paths
 from orchestrator.abilities.versions.device_mapper import MAPPER, ask_device, device_names, pool_of
 from orchestrator.abilities.versions.settings import VersionedMount
 from states.abilities.versions.room import PoolUse, parse_pool_status
@@ -33,6 +34,8 @@ XFS_QUOTAS = (
     (0x40, 0x090, "grpquota", "gqnoenforce"),
     (0x08, 0x210, "prjquota", "pqnoenforce"),
 )
+PlaceToMount = Callable[[str, int], AbstractContextManager[Path]]
+"""See `hiding.place_to_mount`."""
 
 
 def run(*argv: str, stdin: str = "", keep: Sequence[int] = ()) -> str:
@@ -88,8 +91,8 @@ def read_time(path: Path) -> int | None:
 
 def mount_points() -> set[str]:
     """Return all mount points, without touching any file system."""
-    lines = Path("/proc/self/mounts").read_text(errors="surrogateescape").splitlines()
-    return {unescape(line.split(" ")[1]) for line in lines}
+    lines = os.fsdecode(Path("/proc/self/mounts").read_bytes()).split("\n")  # a name may have other line breaks
+    return {unescape(line.split(" ")[1]) for line in lines if line}
 
 
 def unescape(path: str) -> str:
@@ -163,9 +166,7 @@ class VersionStore:
 
     def mounted_versions(self) -> list[int]:
         """Return the mounted versions, which clients see, the oldest first."""
-        prefix = f"{places.MOUNTS_DIR}/"
-        stamps = (path.rpartition("/@GMT-")[2] for path in mount_points() if path.startswith(prefix))
-        return sorted({at for at in map(places.time_of, stamps) if at is not None})
+        return sorted({at for _, at in filter(None, map(places.version_of_folder, mount_points()))})
 
     def _device(self, at: int) -> str:
         return places.mapper_name(places.snapshot_name(self.volume, at))
@@ -279,13 +280,13 @@ class VersionStore:
                 raise
             self.remove(at)
 
-    def mount(self, at: int) -> None:
+    def mount(self, at: int, place_for: PlaceToMount) -> None:
         """Mount each file system that the version has."""
         mounted = mount_points()
         for mount in self.mounts:
             folder = places.version_folder(mount.name, at)
             if str(folder) not in mounted and (device := self._device_of(mount, at)):
-                _mount(device, folder, at)
+                _mount(device, folder, at, place_for)
 
     def _device_of(self, mount: VersionedMount, at: int) -> Path | None:
         """Return the device of one file system in a version; None if the version lacks its volume. LVM must not see a
@@ -310,10 +311,11 @@ class VersionStore:
 
     def _unmount(self, at: int, *options: str) -> None:
         """Unmount a version and remove its folders, because Samba would list an empty folder as a version."""
-        mounted = mount_points()
-        for folder in places.MOUNTS_DIR.glob(f"*/{places.version_folder('-', at).name}"):
-            if str(folder) in mounted:
-                run("umount", *options, str(folder))
+        pattern = f"*/{places.version_folder('-', at).name}"
+        for folder in (*(places.MOUNTS_DIR / places.WHOLE).glob(pattern), *places.MOUNTS_DIR.glob(pattern)):
+            if str(folder) in (mounted := mount_points()):
+                # only a lazy unmount takes the version and its covers away at once
+                run("umount", *(["--lazy"] if covered_paths(folder, mounted) else options), str(folder))
             folder.rmdir()
 
 
@@ -359,7 +361,7 @@ def _xfs_quota_options(device: Path) -> list[str]:
     ]
 
 
-def _mount(device: Path, folder: Path, at: int) -> None:
+def _mount(device: Path, folder: Path, at: int, place_for: PlaceToMount) -> None:
     # without these types, blkid finds the metadata of DRBD at the end
     kind = run("blkid", "-p", "-n", "gfs2,xfs,ext4,ext3,ext2", "-o", "value", "-s", "TYPE", str(device)).strip()
     own = {
@@ -370,7 +372,8 @@ def _mount(device: Path, folder: Path, at: int) -> None:
         one.mkdir(exist_ok=True)
         one.chmod(0o755)
     try:
-        run("mount", "-t", kind, "-o", f"{MOUNT_OPTIONS},{own.get(kind, 'noload')}", str(device), str(folder))
-    except NodeError:
+        with place_for(folder.parent.name, at) as place:
+            run("mount", "-t", kind, "-o", f"{MOUNT_OPTIONS},{own.get(kind, 'noload')}", str(device), str(place))
+    except (NodeError, OSError):
         folder.rmdir()
         raise

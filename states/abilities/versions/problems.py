@@ -24,8 +24,10 @@ VERSIONS_LOST = ProblemKind("versions-lost", Severity.WARNING)
 VERSIONS_UNGUARDED = ProblemKind("versions-unguarded", Severity.WARNING)
 NO_NEW_VERSIONS = ProblemKind("no-new-versions", Severity.WARNING)
 MARKED_VERSION_AT_RISK = ProblemKind("marked-version-at-risk", Severity.WARNING, is_private=True)
+HIDDEN_DIFFERS = ProblemKind("hidden-differs", Severity.WARNING)
 VERSION_KINDS = (
     AUDIT_FAILED,
+    HIDDEN_DIFFERS,
     MARKED_VERSION_AT_RISK,
     VERSIONS_LOST,
     VERSIONS_UNGUARDED,
@@ -60,7 +62,7 @@ class GuardReport:
     ended. `gave_way`: versions that were deleted before they had expired, each with when. `writable_bytes`: before
     writes are stopped; None if no stop is ahead. `cut`: the files that were open for writing at a stop, each with its
     writer or "". `locked_out`: the keys of the clients that Samba is seen to refuse. `marked`: the last versions before
-    mass changes."""
+    mass changes. `hidden`: a digest of the paths that its versions hide."""
 
     node: str
     pool: NamedPool | None = None
@@ -81,6 +83,7 @@ class GuardReport:
     cut: tuple[tuple[str, str], ...] = ()
     locked_out: frozenset[str] = frozenset()
     marked: Mapping[int, MassChange] = Factory(dict)
+    hidden: str = ""
 
     @property
     def holds_versions(self) -> bool:
@@ -168,6 +171,10 @@ def version_problems(resource: str, reports: Sequence[GuardReport], now: float, 
     stopped = next((one for one in reports if one.stopped_by), None)
     for one in reports:
         yield from _problems_of_node(one, now, is_stopped=stopped is not None)
+    if len({one.hidden for one in reports}) > 1:
+        what, seen = "clients may read a hidden path in the versions of one node", "the nodes hide different paths"
+        advice = Advice("to see which, and what to type", orchestrate_command("versions", "hidden"))
+        yield Problem(HIDDEN_DIFFERS, resource, what, seen, advice)
     lasts = [one.last for one in reports if one.last is not None]
     failed = next((one for one in reports if one.take_failure), None)
     is_late = every_hours and all(abs(now - last) > 2 * every_hours * HOUR_SECONDS for last in lasts)

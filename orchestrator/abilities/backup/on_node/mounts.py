@@ -30,8 +30,8 @@ def without_flushes(options: dict[str, str]) -> Iterator[None]:
 
 
 def _set_option(mount: str, option: str, *, is_wanted: bool) -> None:
-    rows = (line.split() for line in Path("/proc/self/mounts").read_text(errors="replace").splitlines())
-    row = next((row for row in rows if row[1] == mount and Path(row[0]).is_block_device()), None)
+    rows = (line.split(" ") for line in Path("/proc/self/mounts").read_text(errors="replace").split("\n"))
+    row = next((row for row in rows if row[1:2] == [mount] and Path(row[0]).is_block_device()), None)
     if row is None or (option in row[3].split(",")) == is_wanted:
         return
     device, kind = row[0], row[2]
