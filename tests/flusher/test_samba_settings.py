@@ -33,7 +33,12 @@ def test_the_owners_log_level_stays_and_only_a_file_gets_the_reports(tmp_path):
     (tmp_path / "more.conf").write_text("Debug Level = 1 \\\n auth:3\n")
     owner = read(tmp_path, f"[global]\n;log level = 9\nlogging = systemd, syslog@1\ninclude = {tmp_path}/more.conf\n")
     first, second = owner.log_lines(places.LOG_FILE).splitlines()
-    assert first.split()[3:] == ["1", "auth:3", f"full_audit:1@{places.LOG_FILE}"]
+    assert first.split()[3:] == [
+        "1",
+        "auth:3",
+        f"full_audit:1@{places.LOG_FILE}",
+        f"auth_json_audit:3@{places.LOGINS_FILE}",
+    ]
     assert second == "logging = file systemd@0 syslog@0"
     assert owner.files == (tmp_path / "smb.conf", tmp_path / "more.conf")
 

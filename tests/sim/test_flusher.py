@@ -46,7 +46,8 @@ def test_the_flusher_comes_and_goes_with_cluster_toml():
 
 
 @pytest.mark.parametrize(
-    ("state", "code"), [("not-reported why", "flusher-failed"), ("stays-sync why", "mounted-sync")]
+    ("state", "code"),
+    [("not-reported why", "flusher-failed"), ("not-slowed why", "flusher-failed"), ("stays-sync why", "mounted-sync")],
 )
 def test_its_reason_is_told(state, code):
     async def act(scene):

@@ -15,6 +15,7 @@ ONLY_FOR_CHECK = re.compile(
 WEAK_SET_UPS = {
     "exports-left",
     "flusher-missing",
+    "guesses-unslowed",
     "handler-missing",
     "mount-top-open",
     "mounted-sync",

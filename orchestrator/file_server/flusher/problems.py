@@ -6,16 +6,19 @@ from collections.abc import Iterator, Sequence
 
 from orchestrator.config import Config
 from orchestrator.file_server.flusher.files import UNIT, flusher_settings
-from orchestrator.file_server.flusher.on_node.settings import NOT_REPORTED, STAYS_SYNC
+from orchestrator.file_server.flusher.on_node.settings import NOT_REPORTED, NOT_SLOWED, STAYS_SYNC
+from orchestrator.file_server.flusher.samba_lines import has_flusher, takes_modules
 from orchestrator.text.printable import printable
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_decision, advise_repair
 
 FLUSHER_FAILED = ProblemKind("flusher-failed", Severity.WARNING)
 FLUSHER_MISSING = ProblemKind("flusher-missing", Severity.NOTICE)
+GUESSES_UNSLOWED = ProblemKind("guesses-unslowed", Severity.NOTICE)
 MOUNTED_SYNC = ProblemKind("mounted-sync", Severity.NOTICE)
 CANNOT_RUN, MISSING, OLDER, STOPPED = "cannot-run", "missing", "older", "stopped"
 """The first words of calls.sh."""
+UNSLOWED = "wrong passwords are not slowed"
 NEEDS_INSTALLING = frozenset((MISSING, OLDER, STOPPED))
 
 
@@ -35,6 +38,9 @@ def flusher_problems(config: Config, node: str, lines: Sequence[str]) -> Iterato
     elif NOT_REPORTED in said:
         advice = advise_decision("let smbd take its log level from smb.conf", FLUSHER_FAILED.code)
         yield Problem(FLUSHER_FAILED, node, _harm(config, node), said[NOT_REPORTED], advice)
+    elif NOT_SLOWED in said:
+        advice = advise_decision("let Samba log its logins to the flusher", "wrong passwords")
+        yield Problem(FLUSHER_FAILED, node, UNSLOWED, said[NOT_SLOWED], advice)
     elif OLDER in said:
         what = f"{UNIT} is not as this release and cluster.toml say"
         yield Problem(FLUSHER_MISSING, node, what, f"{node} has other files for it", Advice("to renew it", UP))
@@ -44,11 +50,19 @@ def flusher_problems(config: Config, node: str, lines: Sequence[str]) -> Iterato
         yield Problem(MOUNTED_SYNC, node, what, said[STAYS_SYNC], advice)
 
 
+def unslowed_guess_findings(config: Config) -> Iterator[Problem]:
+    """Yield a note for `check` if no share asks for the flusher."""
+    if config.share and takes_modules(config) and not has_flusher(config):
+        advice = advise_decision("use long passwords, or let one share have the flusher", "wrong passwords")
+        yield Problem(GUESSES_UNSLOWED, "samba", UNSLOWED, "the flusher does that, and no share uses it", advice)
+
+
 def _harm(config: Config, node: str, *, is_recorded: bool = False) -> str:
     settings = flusher_settings(config, node)
     harms = {
         "saving is several times slower": bool(settings.gfs2_mounts),
         "a power cut can undo a change of an ACL": bool(settings.dirsync_mounts),
         "neither the audit log nor the watch for ransomware sees changes": settings.audits and not is_recorded,
+        UNSLOWED: True,
     }
-    return ", and ".join(text for text, holds in harms.items() if holds) or f"{UNIT} is not as it should be"
+    return ", and ".join(text for text, holds in harms.items() if holds)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from orchestrator.config import Config
 from orchestrator.file_server.discovery.announcer import announcer_findings, install_announcers
 from orchestrator.file_server.flusher.install import install_flushers
+from orchestrator.file_server.flusher.problems import unslowed_guess_findings
 from orchestrator.file_server.shares.large_attributes import small_attribute_findings
 from orchestrator.file_server.shares.newer_defaults import newer_default_findings
 from orchestrator.file_server.shares.strangers import close_to_strangers
@@ -21,6 +22,7 @@ async def share_findings(config: Config, transport: Transport, facts: ClusterFac
     """Return the findings about the shares, for `check`. Their folders and names are not checked if no node serves the
     shares, because there are graver findings then."""
     found = [*newer_default_findings(config), *await announcer_findings(config, transport, facts)]
+    found += unslowed_guess_findings(config)
     found += await close_to_strangers(config, transport, facts, mends=False)
     if node := _node_with_folders(facts):
         found += await unknown_name_findings(config, transport, node)

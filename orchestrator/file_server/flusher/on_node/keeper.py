@@ -16,8 +16,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from orchestrator.file_server.flusher.on_node import mounts, places, smbd
-from orchestrator.file_server.flusher.on_node.owners_samba import OwnersSamba, log_class
-from orchestrator.file_server.flusher.on_node.settings import NOT_REPORTED, STAYS_SYNC, Settings
+from orchestrator.file_server.flusher.on_node.logins import LoginGate
+from orchestrator.file_server.flusher.on_node.owners_samba import OwnersSamba
+from orchestrator.file_server.flusher.on_node.settings import NOT_REPORTED, NOT_SLOWED, STAYS_SYNC, Settings
 from orchestrator.file_server.flusher.on_node.shares import MODULES, unreported_shares
 
 AT_REST_SECONDS, UNSURE_SECONDS, PATIENCE_SECONDS, PROGRAM_SECONDS = 60.0, 2.0, 10.0, 30.0
@@ -41,8 +42,8 @@ def replace_text(path: Path, text: str) -> bool:
 class Keeper:
     """`gfs2_mounts`: without links in their paths. `wake`: set it to have the keeper look again."""
 
-    def __init__(self, settings: Settings) -> None:
-        self.settings, self.wake = settings, threading.Event()
+    def __init__(self, settings: Settings, logins: LoginGate) -> None:
+        self.settings, self.wake, self._logins = settings, threading.Event(), logins
         self.gfs2_mounts = list(map(os.path.realpath, settings.gfs2_mounts))
         self.silent_since: dict[int, float] = {}
         self._remounting = threading.Lock()
@@ -59,7 +60,7 @@ class Keeper:
         process = smbd.find_process(pid)
         if process is not None and process.name == "smbcontrol":
             words = process.words
-            if "debug" in words[1:-1] and log_class(places.LOG_FILE) not in words[-1]:
+            if "debug" in words[1:-1] and self._owner.log_classes(places.LOG_FILE) not in words[-1]:
                 self._doubt((pid, words))
         elif process is not None and smbd.is_serving(process):
             is_new = pid not in self._listeners and smbd.is_listener(process)
@@ -117,6 +118,8 @@ class Keeper:
             if not (self.silent_since or older):
                 self._checked_doubts = doubts
         lines = [f"{NOT_REPORTED} {why_silent}"] if why_silent else []
+        if why := self._logins.why_not_slowed(self._owner, self._listeners):
+            lines.append(f"{NOT_SLOWED} {why}")
         if any(map(smbd.find_process, self._listeners)):  # without an smbd, a restore may have taken `sync` away
             lines += self._remount(doubts, older)
         return lines
@@ -179,7 +182,7 @@ class Keeper:
             deadline = time.monotonic() + PROGRAM_SECONDS
             while smbd.find_process(pid) and time.monotonic() < deadline:
                 time.sleep(0.01)
-            _run("smbcontrol", *words[1:-1], f"{words[-1]} {log_class(places.LOG_FILE)}")
+            _run("smbcontrol", *words[1:-1], f"{words[-1]} {self._owner.log_classes(places.LOG_FILE)}")
         if debuggers:
             printed = _run("smbcontrol", "-s", self.settings.smb_conf, "--timeout=1", "all", "debuglevel")
             reporting = set(map(int, re.findall(r"(?m)^PID (?:\d+:)?(\d+): .* full_audit:[1-9]", printed)))

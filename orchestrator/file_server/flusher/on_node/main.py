@@ -19,6 +19,7 @@ from orchestrator.file_server.flusher.on_node.flushing import MountFlusher
 from orchestrator.file_server.flusher.on_node.journals import Gfs2Journal
 from orchestrator.file_server.flusher.on_node.keeper import Keeper, replace_text
 from orchestrator.file_server.flusher.on_node.listener import ReportListener
+from orchestrator.file_server.flusher.on_node.logins import LoginGate
 from orchestrator.file_server.flusher.on_node.owners_samba import OwnersSamba
 from orchestrator.file_server.flusher.on_node.settings import Settings
 
@@ -29,7 +30,8 @@ def serve(settings: Settings) -> None:
     """Serve the log for ever. Raises OSError, also if somebody ends the file system."""
     fuse.unmount(places.FUSE_DIR)
     places.SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
-    keeper, handle = Keeper(settings), places.JOURNAL_HANDLE.format(node=settings.node)
+    logins = LoginGate()
+    keeper, handle = Keeper(settings, logins), places.JOURNAL_HANDLE.format(node=settings.node)
     flushers = [MountFlusher(one, Gfs2Journal(one, handle)) for one in keeper.gfs2_mounts]
     flushers += [MountFlusher(os.path.realpath(one), None) for one in settings.dirsync_mounts]
     files = fuse.LogFileSystem(places.LOG_FILE, ReportListener(keeper, flushers))
@@ -37,7 +39,7 @@ def serve(settings: Settings) -> None:
     _tell_systemd("FDSTOREREMOVE=1\nFDNAME=fuse")
     _tell_systemd("FDSTORE=1\nFDNAME=fuse", [files.device])
     _tell_systemd("READY=1")
-    for run in (keeper.run, *(one.run for one in flushers)):
+    for run in (keeper.run, logins.run, *(one.run for one in flushers)):
         threading.Thread(target=run, daemon=True).start()
     with mounts.MOUNTS_FILE.open() as table:
         events, told_at = select.poll(), 0.0
@@ -64,6 +66,7 @@ def stand_down(settings: Settings) -> None:
             mounts.add_sync(os.path.realpath(mount))
     finally:
         fuse.unmount(places.FUSE_DIR)
+        fuse.unmount(places.LOGINS_FILE.parent)
         places.STATE_FILE.unlink(missing_ok=True)
     owner = OwnersSamba.read(Path(settings.smb_conf))
     if replace_text(places.LOG_LEVEL_FILE, owner.log_lines(places.SPOOL_FILE if settings.audits else Path(os.devnull))):

@@ -12,6 +12,8 @@ from orchestrator.file_server.flusher.on_node import places
 DEEPEST_INCLUDE = 10
 SYNONYMS = {"debuglevel": "loglevel"}
 LOG_SETTINGS = ("loglevel", "logging")
+LOGIN_CLASS = "auth_json_audit"
+"""Samba logs a refused login at its level 2, and an accepted one at 3."""
 SHARES_FILE_NAME = "orchestrate.conf"
 
 
@@ -56,12 +58,17 @@ class OwnersSamba(NamedTuple):
         other back ends get level 0, or they would record each file that anybody reads."""
         backends = (one.partition("@")[0] for one in self.logging.replace(",", " ").split())
         others = "".join(f" {one}@0" for one in backends if one != "file")
-        return f"log level = {self.log_level} {log_class(reports)}\nlogging = file{others}\n"
+        return f"log level = {self.log_level} {self.log_classes(reports)}\nlogging = file{others}\n"
 
+    @property
+    def logs_logins(self) -> bool:
+        """Whether the owner has a use of the class for the logins."""
+        return f"{LOGIN_CLASS}:" in self.log_level.lower()
 
-def log_class(reports: Path) -> str:
-    """Return our part of Samba's list of log levels."""
-    return f"full_audit:1@{reports}"
+    def log_classes(self, reports: Path) -> str:
+        """Return our part of Samba's list of log levels. Only a flusher that runs hears of logins."""
+        hears_logins = reports == places.LOG_FILE and not self.logs_logins
+        return f"full_audit:1@{reports}" + f" {LOGIN_CLASS}:3@{places.LOGINS_FILE}" * hears_logins
 
 
 def _setting_of(line: str) -> tuple[str, str]:

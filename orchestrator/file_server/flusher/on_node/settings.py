@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-NOT_REPORTED, STAYS_SYNC = "not-reported", "stays-sync"
+NOT_REPORTED, NOT_SLOWED, STAYS_SYNC = "not-reported", "not-slowed", "stays-sync"
 """The first word of a line of the flusher's state. The rest of the line is the reason."""
 
 
