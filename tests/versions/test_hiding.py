@@ -6,6 +6,7 @@ A tmpfs stands for each version. The guards do not run, so the test calls their 
 from __future__ import annotations
 
 import ast
+import json
 import os
 import subprocess
 from contextlib import asynccontextmanager
@@ -20,6 +21,7 @@ from orchestrator.abilities.versions.pair import VersionedPair
 from orchestrator.abilities.versions.paths import format_time
 from orchestrator.cli import versions as cli
 from orchestrator.config import load
+from states.abilities.ransomware.incident import Incident
 from states.abilities.versions.hidden import Hiding, decide, merge_hidings
 from states.abilities.versions.problems import GuardReport, NamedPool, version_problems
 from tests.everyday.pair_support import Pair
@@ -194,6 +196,17 @@ def test_a_restore_leaves_hidden_paths_alone_unless_it_is_told(office):
     assert planned("described", "--delete", "--json") == {*hidden, ("new", "described/public/menu")}
     assert "--with-hidden" in planned("described/hr/contract", code=4)
     assert planned("described/hr/contract", "--with-hidden", "--json") == {("new", "described/hr/contract")}
+
+
+def test_the_damage_of_ransomware_to_a_hidden_file_is_found(office):
+    office.first.run("seq -f 'salary of employee %g' 3000 >/mnt/all/hr/list.txt", check=True)
+    office.mount(LATER)
+    office.says("versions", "hide", "described/hr")
+    office.first.run("cd /mnt/all/hr && head -c $(stat -c %s list.txt) /dev/urandom 1<>list.txt", check=True)
+    incident = Incident("one", LATER + 900, LATER + 800, office.first.name, None, 20, ())
+    request = json.dumps({"incidents": [incident.to_json()], "writes": False, "compares": True})
+    said = office.first.run('"$@"', *places.on_node_program("ransomware"), "undo", request, check=True).stdout
+    assert json.loads(said)["result"]["listed"] == [["changed", "files/all/hr/list.txt", ""]]
 
 
 EXCHANGE = """
