@@ -29,6 +29,19 @@ def recorded(name):
     return json.loads((RECORDED / f"{name}.json").read_text())
 
 
+def healthy_disk():
+    """It has just passed a long self-test."""
+    said = recorded("sas")
+    return said | {
+        "scsi_self_test_0": {"code": {"value": 2}, "result": {"value": 0}, "power_on_time": said["power_on_time"]}
+    }
+
+
+def in_power_mode(mode):
+    """What smartctl says with --nocheck, and exit code 3."""
+    return {"smartctl": {"messages": [{"string": f"Device is in {mode} mode, exit(3)", "severity": "information"}]}}
+
+
 class Server:
     """Its system is on sda1. Its data is on a logical volume, on sdb or on a RAID 1 of sdb1 and sdc1."""
 
@@ -78,7 +91,7 @@ class Server:
         self.write(f"sys/block/{name}/device/vendor", "ATA     \n")
         self.write(f"sys/block/{name}/dev", f"8:{name}\n")
         self.set_serial(name, f"OF-{name.upper()}")
-        self.answers(name, "sas")
+        self.answers(name, healthy_disk())
 
     def set_serial(self, name, serial):
         self.write(f"run/udev/data/b8:{name}", f"S:disk/by-id/x\nE:ID_MODEL=Some_Disk\nE:ID_SERIAL_SHORT={serial}\n")

@@ -16,7 +16,7 @@ from states.health.problem_kinds import alarm_from_record, alarm_to_record
 from states.health.unserved import facts_with_probed_outages
 from states.model.facts import NodeFacts
 from states.model.state_enums import Node
-from tests.server_room.servers_support import Servers, recorded
+from tests.server_room.servers_support import Servers, healthy_disk, in_power_mode, recorded
 
 HOUR = 3600
 
@@ -54,7 +54,7 @@ def found(answer):
 
 def test_at_rest_no_process_is_started_for_an_hour(servers):
     assert not servers.ask().problems
-    options = "--json=c --nocheck=standby,3 --device=sat --all"
+    options = "--json=c --nocheck=standby,3 --device=sat --all --log=devstat"
     assert servers.one.take_calls() == [f"{options} /dev/sdb", f"{options} /dev/sda"]
     servers.programs = 0
     servers.let_pass(HOUR)
@@ -68,7 +68,7 @@ def test_a_failing_disk_of_the_standby_is_named_until_it_is_replaced(servers):
     servers.other.answers("sdb", "sata-failing", 216)
     (alarm,) = servers.ask().problems
     assert alarm.headline == (
-        f"problem: the data disk sdb (Hitachi HDS721050DLE630, serial number MSK423Y20S3HBC) of {OTHER} is failing"
+        f"problem: the data disk sdb (Hitachi HDS721050DLE630, serial number REDACTED) of {OTHER} is failing"
     )
     assert alarm.advice.command == ("orchestrate", "explain", "replacing-a-disk")
     assert servers.ask().problems == (alarm,), "from the node's record"
@@ -118,11 +118,63 @@ def test_the_forecast_knows_a_failing_data_disk(tmp_path, request, layout):
 def test_an_alarm_stays_while_its_disk_sleeps_or_its_node_is_silent(servers):
     servers.other.answers("sdb", "sata-failing")
     raised = servers.ask().problems
-    servers.other.answers("sdb", {}, 3)
+    servers.other.answers("sdb", in_power_mode("STANDBY"), 3)
     assert servers.ask(thorough=True).problems == raised
     servers.silent = {OTHER}
     answer = servers.ask(raised=raised)
     assert (answer.problems, answer.unheard) == (raised, {OTHER})
+
+
+@pytest.mark.parametrize("silence", [(in_power_mode("SLEEP"), 3), ({}, 124), ("not-opened", 2)])
+def test_a_disk_that_falls_silent_is_not_good_and_soon_an_alarm(servers, silence):
+    def after(uptime):
+        servers.let_pass(uptime)
+        answer = servers.ask()
+        (health,) = (one["health"] for one in answer.figures["disks"] if (one["node"], one["disk"]) == (OTHER, "sdb"))
+        return health, [one.code for one in answer.problems]
+
+    assert after(100) == ("good", [])
+    servers.other.answers("sdb", *silence)
+    assert [after(2 * HOUR + more) for more in (0, 600, 1200)] == [("unknown", [])] * 2 + [("unknown", ["disk-silent"])]
+    servers.other.answers("sdb", healthy_disk())
+    assert after(2 * HOUR + 1800) == ("good", [])
+
+
+@pytest.mark.parametrize("mode", ["STANDBY", "STANDBY_Y", "STANDBY BY TIMER", "LOW POWER"])
+def test_a_disk_may_sleep_for_long(servers, mode):
+    servers.ask()
+    servers.other.answers("sdb", in_power_mode(mode), 3)
+    for hours in (2, 4):
+        servers.let_pass(hours * HOUR)
+        assert not servers.ask(thorough=True).problems
+
+
+def test_a_bridge_that_never_tells_the_power_mode_is_only_a_note(servers):
+    servers.other.answers("sdb", in_power_mode("SLEEP"), 3)
+    for hours in (0, 2):
+        servers.let_pass(hours * HOUR)
+        assert found(servers.ask(thorough=True)) == [("disk-unknown", OTHER, "notice")]
+
+
+def test_a_worn_ssd_of_samsung_is_a_note_and_its_errors_are_an_alarm(servers):
+    said = recorded("sata-ssd")
+    worn = {"id": 177, "name": "Wear_Leveling_Count", "value": 1, "raw": {"string": "2900"}}
+    said["ata_smart_attributes"]["table"] = [worn]
+    servers.one.answers("sdb", said)
+    (note,) = servers.ask(thorough=True).problems
+    assert (note.code, note.evidence) == ("disk-worn", "99 % of its rated writes are used")
+    said["ata_smart_attributes"]["table"] += [{"id": 187, "name": "Uncorrectable_Error_Cnt", "raw": {"string": "12"}}]
+    servers.one.answers("sdb", said)
+    (alarm,) = servers.ask(thorough=True).problems
+    assert (alarm.code, alarm.evidence) == ("disk-failing", "uncorrected errors: 12")
+
+
+def test_an_nvme_disk_is_asked_for_all_its_namespaces(servers):
+    servers.one.add_disk("nvme0n1")
+    (servers.one.root / "sys/block/nvme0n1/device/vendor").unlink()
+    servers.one.put_on("dm-0", "nvme0n1")
+    servers.ask()
+    assert "--device=nvme,0xffffffff" in servers.one.take_calls()[0].split()
 
 
 def test_a_suspended_disk_is_not_opened(servers):
@@ -200,6 +252,11 @@ def test_one_node_tests_its_disks_after_the_other(due):
     assert not start_tests(due)
 
 
+def test_a_new_sas_disk_gets_its_first_test(servers):
+    servers.one.answers("sdb", "sas")
+    assert start_tests(servers) == [(ONE, "--test=short", "/dev/sdb")]
+
+
 def test_a_test_that_somebody_has_just_started_is_waited_for(due):
     due.ask()
     due.other.answers("sdb", last_tested(7 * 24, running=True))
@@ -213,6 +270,7 @@ OBSTACLES = {
     ),
     "silent": lambda due: due.silent.add(OTHER),
     "failing": lambda due: due.other.answers("sda", "sata-failing"),
+    "silent disk": lambda due: due.other.answers("sda", {}, 124),
     "scrub": lambda due: due.other.make_mirror(action="check"),
     "recent": lambda due: [one.answers("sdb", last_tested(7 * 24 - 1)) for one in due.each.values()],
 }

@@ -7,7 +7,7 @@ import pytest
 from orchestrator.abilities.disks.smart import parse_smart
 from states.abilities.disks.facts import Disk, DiskHealth
 from states.abilities.disks.problems import disk_health, signs_of_failure
-from tests.server_room.servers_support import recorded
+from tests.server_room.servers_support import RECORDED, recorded
 
 GOOD, FAILING, UNKNOWN = DiskHealth
 
@@ -45,6 +45,64 @@ def disk_that_says(said, code=0):
 def test_the_verdict(name, health, signs):
     disk = disk_that_says(recorded(name))
     assert (disk_health(disk), "; ".join(signs_of_failure(disk))) == (health, signs)
+
+
+MANY = [json.loads(line) for line in (RECORDED / "many-disks.jsonl").read_text().splitlines()]
+
+
+@pytest.mark.parametrize("one", MANY, ids=lambda one: one["said"].get("model_name") or one["said"]["scsi_model_name"])
+def test_many_disks(one):
+    disk = disk_that_says(one["said"])
+    assert (disk_health(disk).value, disk.smart.percent_used) == (one["health"], one["percent_used"])
+
+
+def sata(number, name, value, raw, *, model="SSD", statistics=None):
+    table = [
+        {"id": 197, "name": "Current_Pending_Sector", "value": 100, "raw": {"string": "0"}},
+        {"id": number, "name": name, "value": value, "raw": {"string": raw}},
+    ]
+    used = {"offset": 8, "value": statistics or 0, "flags": {"valid": statistics is not None}}
+    return {
+        "model_name": model,
+        "smart_status": {"passed": True},
+        "ata_smart_attributes": {"table": table},
+        "ata_device_statistics": {"pages": [{"number": 7, "table": [used]}]},
+    }
+
+
+@pytest.mark.parametrize(
+    ("said", "signs", "percent_used"),
+    [
+        (sata(5, "Reallocate_NAND_Blk_Cnt", 90, "120"), "replaced sectors: 120", None),
+        (sata(197, "Pending_Sector_Count", 100, "12"), "unreadable sectors: 12", None),
+        (sata(197, "Current_Pending_ECC_Cnt", 100, "1"), "", None),
+        (sata(198, "Host_Reads_GiB", 100, "5000"), "", None),
+        (sata(187, "Uncorrectable_Error_Cnt", 118, "200000000", model="INTEL SSDSC2CW120A3"), "", None),
+        (sata(202, "Percent_Lifetime_Remain", 5, "95"), "", 95),
+        (sata(202, "Percent_Lifetime_Remain", 174, "182", statistics=182), "", 182),
+        (sata(177, "Wear_Leveling_Count", 1, "9000", statistics=20), "", 99),
+        (sata(177, "Wear_Leveling_Count", 0, "0"), "", None),
+        (sata(230, "Media_Wearout_Indicator", 4, "0x0429020a0429"), "", None),
+        (sata(231, "SSD_Life_Left", 3, "3", statistics=3), "", 3),
+    ],
+)
+def test_each_maker_counts_in_its_own_way(said, signs, percent_used):
+    disk = disk_that_says(said)
+    assert ("; ".join(signs_of_failure(disk)), disk.smart.percent_used) == (signs, percent_used)
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        recorded("raid-volume"),
+        recorded("sas") | {"model_name": "HPE LOGICAL VOLUME"},
+        recorded("sata-ssd") | {"model_name": "QEMU HARDDISK"},
+        {"ata_smart_attributes": {"table": [{"id": 99, "name": "Unknown_Attribute", "raw": {"string": "7"}}]}},
+    ],
+)
+def test_a_pass_without_a_disk_behind_it_is_unknown_but_a_failure_counts(said):
+    verdicts = [disk_health(disk_that_says(said | {"smart_status": {"passed": one}})) for one in (True, False)]
+    assert verdicts == [UNKNOWN, FAILING]
 
 
 def test_tolerance_covers_only_the_counts():

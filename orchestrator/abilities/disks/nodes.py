@@ -22,6 +22,11 @@ SMART_SCRIPT = read_scripts("abilities/disks/smart.sh")
 SECONDS_FOR_DISK = 25.0
 
 
+def _device_type(disk: Disk) -> str:
+    """Many NVMe disks refuse smartctl 7.4 their log of self-tests, unless it asks for all namespaces."""
+    return "sat" if disk.is_sata else "nvme,0xffffffff" if disk.name.startswith("nvme") else "auto"
+
+
 @frozen
 class DiskNodes:
     """`root`: where the nodes have /sys, /proc, /dev and /run."""
@@ -38,7 +43,7 @@ class DiskNodes:
         found = parse_disks(node, printed_by(await self.transport.run(command)), is_root=not seen.user)
         if found is None or not (due := [one for one in found.disks if one.is_reading_due(found.uptime, fresh=fresh)]):
             return found
-        said = await self._run_smartctl(node, due, "--all", CommandEffect.READ)
+        said = await self._run_smartctl(node, due, CommandEffect.READ, "--all", "--log=devstat")
         if len(said) < len(due):
             return None
         asked = {one.name: one.with_answer(parse_smart(*said[one.name]), found.uptime) for one in due}
@@ -48,7 +53,7 @@ class DiskNodes:
     async def start_self_tests(self, node: NodeDisks, disks: Sequence[Disk], kind: str) -> None:
         """Start the tests. Each disk counts as testing until it says otherwise. One that sleeps is tried again with
         its next reading."""
-        said = await self._run_smartctl(node.node, disks, f"--test={kind}", CommandEffect.IDEMPOTENT)
+        said = await self._run_smartctl(node.node, disks, CommandEffect.IDEMPOTENT, f"--test={kind}")
         marked = []
         for disk, record in ((one, one.record) for one in disks if one.record is not None):
             if said.get(disk.name, ("", 0))[1] == SLEEPS_CODE:
@@ -64,10 +69,10 @@ class DiskNodes:
         return [path for path in paths if path.startswith("/")]
 
     async def _run_smartctl(
-        self, node: str, disks: Sequence[Disk], option: str, effect: CommandEffect
+        self, node: str, disks: Sequence[Disk], effect: CommandEffect, *options: str
     ) -> dict[str, tuple[str, int]]:
         """Return the output and the exit code for each disk; nothing if the connection has failed."""
-        calls = [("run_smartctl", one.name, "sat" if one.is_sata else "auto", option) for one in disks]
+        calls = [("run_smartctl", one.name, _device_type(one), *options) for one in disks]
         limit = SECONDS_FOR_DISK * len(disks)
         text = await script_output(self.transport, node, SMART_SCRIPT, *calls, effect=effect, limit=limit)
         said = OutputSections.parse(text)

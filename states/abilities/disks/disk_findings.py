@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from states.abilities.disks.facts import DiskHealth, NodeDisks
-from states.abilities.disks.problems import advise_replacement, disk_health
+from states.abilities.disks.problems import SILENT_SECONDS, advise_replacement, disk_health
 from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity
 from states.model.remedy import advise_decision
 
@@ -19,8 +19,8 @@ def disk_notes(node: NodeDisks, tolerated: Collection[str] = ()) -> Iterator[Pro
     unknown: dict[str, list[str]] = {}
     for disk in node.disks:
         health, smart = disk_health(disk, tolerated), disk.smart
-        if health is DiskHealth.UNKNOWN:
-            unknown.setdefault(smart.why_unknown, []).append(disk.name)
+        if health is DiskHealth.UNKNOWN and disk.silent_seconds < SILENT_SECONDS:
+            unknown.setdefault(disk.why_silent or smart.why_unknown, []).append(disk.name)
         wear = [f"replaced sectors: {smart.replaced_sectors}"] * bool(smart.replaced_sectors)
         wear += [f"{smart.percent_used} % of its rated writes are used"] * ((smart.percent_used or 0) >= WORN_PERCENT)
         if wear and health is DiskHealth.GOOD:

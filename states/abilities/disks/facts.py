@@ -8,7 +8,7 @@ from attrs import evolve, frozen
 
 HOUR_SECONDS = 3600.0
 TESTING_SECONDS, UNABLE_SECONDS = 600.0, 24 * HOUR_SECONDS
-"""Between two readings of a disk that tests itself, and of one that has never given a verdict."""
+"""Between two readings of a disk that tests itself or is silent, and of one that has never given a verdict."""
 
 
 class DiskHealth(Enum):
@@ -47,12 +47,14 @@ class Smart:
 @frozen
 class SmartRecord:
     """What a node remembers of a disk until its next boot. `identity`: tells a new disk with the same name from the old
-    one. `asked`, `test_started`: the node's uptime."""
+    one. `asked`, `test_started`, `silent_since`: the node's uptime. `why_silent`: why the last reading has failed."""
 
     identity: str
     asked: float
     smart: Smart
     test_started: float | None = None
+    silent_since: float | None = None
+    why_silent: str = ""
 
 
 @frozen
@@ -79,6 +81,17 @@ class Disk:
         return Smart(why_unknown=self.why_unasked or ("it sleeps" if self.is_suspended else "it was not asked yet"))
 
     @property
+    def why_silent(self) -> str:
+        """Why the last reading has failed; "" if the disk has answered it."""
+        return "" if self.record is None else self.record.why_silent
+
+    @property
+    def silent_seconds(self) -> float:
+        """From the first to the last of the readings that have failed in a row."""
+        record = self.record
+        return 0.0 if record is None or record.silent_since is None else record.asked - record.silent_since
+
+    @property
     def label(self) -> tuple[str, str]:
         """The model and the serial number, as far as they are known."""
         return self.smart.model or self.model, self.smart.serial or self.serial
@@ -94,16 +107,22 @@ class Disk:
             return False
         if fresh or self.record is None:
             return True
-        pause = TESTING_SECONDS if self.smart.is_testing else UNABLE_SECONDS if self.smart.is_unable else HOUR_SECONDS
-        return uptime >= self.record.asked + pause
+        if self.smart.is_testing or self.why_silent:
+            return uptime >= self.record.asked + TESTING_SECONDS
+        return uptime >= self.record.asked + (UNABLE_SECONDS if self.smart.is_unable else HOUR_SECONDS)
 
     def with_answer(self, smart: Smart, uptime: float) -> Disk:
         """Return the disk with a new answer. One that sleeps or is silent keeps its last verdict, so its alarm stays."""
-        if self.record is None:
-            return evolve(self, record=SmartRecord(self.identity, uptime, smart))
-        if smart.passed is None and self.smart.passed is not None:
+        record = evolve(self.record or SmartRecord(self.identity, uptime, smart), asked=uptime)
+        had_verdict = self.smart.passed is not None
+        if smart.passed is None and not smart.is_asleep and (had_verdict or not smart.is_unable):
+            since = uptime if record.silent_since is None else record.silent_since
+            record = evolve(record, silent_since=since, why_silent=smart.why_unknown)
+        else:
+            record = evolve(record, silent_since=None, why_silent="")
+        if smart.passed is None and had_verdict:
             smart = evolve(self.smart, is_testing=self.smart.is_testing and not smart.is_asleep)
-        return evolve(self, record=evolve(self.record, asked=uptime, smart=smart))
+        return evolve(self, record=evolve(record, smart=smart))
 
 
 @frozen

@@ -18,7 +18,11 @@ from states.model.remedy import CHECK, STATUS, Advice, ManualTask, ManualTaskKin
 
 SYSTEM_DISK_FAILING = ProblemKind("system-disk-failing", Severity.WARNING, evidence_is_a_tally=True)
 RAID_DEGRADED = ProblemKind("raid-degraded", Severity.WARNING)
-ALARM_KINDS = (DISK_FAILING, SYSTEM_DISK_FAILING, RAID_DEGRADED)
+DISK_SILENT = ProblemKind("disk-silent", Severity.WARNING)
+ALARM_KINDS = (DISK_FAILING, SYSTEM_DISK_FAILING, DISK_SILENT, RAID_DEGRADED)
+SILENT_SECONDS = 1200.0
+"""Three readings in a row. A busy disk can miss one."""
+ARRAY_PAGE = "a disk of an md array"
 MANY_REPLACED_SECTORS = 100
 """Disks work for years with a few."""
 
@@ -42,7 +46,7 @@ def disk_health(disk: Disk, tolerated: Collection[str] = ()) -> DiskHealth:
     """Judge one disk."""
     if signs_of_failure(disk, tolerated):
         return DiskHealth.FAILING
-    return DiskHealth.UNKNOWN if disk.smart.passed is None else DiskHealth.GOOD
+    return DiskHealth.UNKNOWN if disk.smart.passed is None or disk.why_silent else DiskHealth.GOOD
 
 
 @frozen
@@ -63,7 +67,7 @@ class Copies:
 
 
 def disk_problems(nodes: Sequence[NodeDisks], copies: Copies, tolerated: Collection[str] = ()) -> Iterator[Problem]:
-    """Yield a problem for each failing disk and each degraded array."""
+    """Yield a problem for each disk that fails or stays silent, and for each degraded array."""
     failing = [(node, disk) for node in nodes for disk in node.disks if signs_of_failure(disk, tolerated)]
     endangered = {node.node for node, disk in failing if disk.has_data and not disk.is_mirrored}
     for node, disk in failing:
@@ -79,6 +83,8 @@ def disk_problems(nodes: Sequence[NodeDisks], copies: Copies, tolerated: Collect
             Severity.CRITICAL if is_last else Severity.WARNING,
         )
     for node in nodes:
+        silent = (one for one in node.disks if one.silent_seconds >= SILENT_SECONDS)
+        yield from (_silent_disk(node.node, one) for one in silent if not signs_of_failure(one, tolerated))
         yield from (_degraded_array(node, one) for one in node.arrays if one.missing)
 
 
@@ -92,7 +98,7 @@ def _advice_for_disk(node: str, disk: Disk, copies: Copies, *, is_last: bool) ->
     if disk.smart.is_only_hot:
         return advise_repair(node, f"check the fans and the air flow of {node}", CHECK)
     if disk.is_mirrored:
-        return advise_replacement(node, "replace that disk, and add the new one to its array with mdadm")
+        return advise_replacement(node, "replace that disk, and add the new one to its array with mdadm", ARRAY_PAGE)
     if is_last and len(copies.good) > 1:
         words = "back the files up now. Then replace one disk at a time, and wait for the resync in between"
         return advise_replacement(node, words, "replacing-a-disk")
@@ -110,6 +116,17 @@ def _advice_for_disk(node: str, disk: Disk, copies: Copies, *, is_last: bool) ->
     return advise_replacement(node, "replace that disk", "replacing-a-disk" if disk.has_data else "replacing-a-node")
 
 
+def _silent_disk(node: str, disk: Disk) -> Problem:
+    words = f"read `journalctl -k` and `smartctl --all /dev/{disk.name}` on {node}, and check the disk and its cable"
+    return Problem(
+        DISK_SILENT,
+        LayerOnNode(f"disk {disk.name}", node),
+        f"the {'data' if disk.has_data else 'system'} disk {disk} of {node} does not report its health",
+        disk.why_silent,
+        advise_repair(node, words, CHECK),
+    )
+
+
 def _degraded_array(node: NodeDisks, array: Array) -> Problem:
     failed, working = ([node.describe(name) for name in names] for names in (array.failed, array.working))
     what = f"the {'data' if array.has_data else 'system'} array {array.name} of {node.node}"
@@ -119,6 +136,6 @@ def _degraded_array(node: NodeDisks, array: Array) -> Problem:
     if array.action == "recover" and not failed:
         advice = Advice(first=ManualTask(ManualTaskKind.WAIT, "wait until md has rebuilt the array", node.node))
     else:
-        words = f"put in a new disk, and type on {node.node}: `mdadm /dev/{array.name} --add DEVICE`"
-        advice = advise_replacement(node.node, words)
+        words = f"put in a new disk, give it the old one's partitions and boot loader, and add it to {array.name}"
+        advice = advise_replacement(node.node, words, ARRAY_PAGE)
     return Problem(RAID_DEGRADED, LayerOnNode(f"array {array.name}", node.node), what, seen, advice)

@@ -14,9 +14,10 @@ def choose_self_tests(
     nodes: Sequence[NodeDisks], kind: str, tolerated: Collection[str] = ()
 ) -> tuple[NodeDisks, tuple[Disk, ...]] | None:
     """Return one node and its disks that are due, or None. `nodes`: all that have storage. Nothing begins while any
-    disk tests itself or fails, or while an array is degraded or busy, because the other disks are needed then."""
+    disk tests itself, fails or is silent, or while an array is degraded or busy, because the other disks are needed then."""
     disks = [disk for node in nodes for disk in node.disks]
     is_busy = any((one.smart.is_testing and not one.is_suspended) or signs_of_failure(one, tolerated) for one in disks)
+    is_busy = is_busy or any(one.why_silent for one in disks)
     if is_busy or any(one.missing or one.action != "idle" for node in nodes for one in node.arrays):
         return None
     due = ((node, tuple(disk for disk in node.disks if _is_due(disk, kind, node.uptime))) for node in nodes)
