@@ -46,8 +46,12 @@ class UpsSection:
     """The UPS, as you type it for `upsc`. Each machine with a supervisor has to reach that server.
     Values: `"UPS@HOST"`, `"UPS@HOST:PORT"`."""
     stop: bool = True
-    """A supervisor stops the pair when the battery is low, and starts it when the power is back. `false`: it only raises
+    """A supervisor stops the pair before the battery is low, and starts it when the power is back. `false`: it only raises
     the alarms. Values: boolean."""
+    stop_early_seconds: int = 180
+    """The stop begins so long before the UPS would call its battery low. `0`: only when it does. Values: seconds."""
+    tolerated: tuple[str, ...] = ()
+    """Words of `ups.status` that this model reports without a cause, and that are ignored. Values: such as `"BYPASS"`."""
 
     @property
     def address(self) -> UpsAddress | None:
@@ -62,3 +66,8 @@ class UpsSection:
         """Yield the mistakes in this section."""
         if self.address is None:
             yield f'ups.name: "UPS@HOST" or "UPS@HOST:PORT" was expected, found {self.name!r}'
+        if self.stop_early_seconds < 0:
+            yield f"ups.stop_early_seconds: 0 or more was expected, found {self.stop_early_seconds}"
+        for word in self.tolerated:
+            if word in ("OL", "OB") or word.split() != [word]:
+                yield f"ups.tolerated: one word of ups.status other than OL and OB was expected, found {word!r}"

@@ -10,7 +10,7 @@ import pytest
 from fixtures.lab.system import wait_until
 from orchestrator.abilities.ups import nut
 from orchestrator.config.server_room import UpsAddress, UpsSection
-from states.abilities.ups.facts import UpsReading
+from states.abilities.ups.facts import Power, UpsReading
 from tests.support.containers import started
 
 START = r"""
@@ -53,16 +53,20 @@ def test_with_upsd(tmp_path):
             server.run(START, check=True)
             seen = [with_status(one) for one in ("OL", "OB DISCHRG", "OB LB", "OB CAL", "OL CHRG LB")]
             assert [one.is_on_battery for one in seen] == [False, True, True, False, False]
-            assert [one.is_running_out for one in seen] == [False, False, True, False, False]
+            assert [Power(one).is_running_out for one in seen] == [False, False, True, False, False]
             assert (seen[-1].charge_percent, seen[-1].runtime_seconds) == (42, None)
+            server.write("/etc/nut/rack.seq", "ups.status: OB\nbattery.runtime: 470\nbattery.runtime.low: 300\n")
+            assert wait_until(lambda: read().is_on_battery and read().seconds_until_low == 170, 60, 0.5), read()
+            with_status("OL")
             assert read("other@127.0.0.1").why_silent == "upsd said: ERR UNKNOWN-UPS"
             assert "FSD-SET" in server.run(FORCE_SHUTDOWN).stdout
-            assert read().is_running_out
+            assert Power(read()).is_running_out
+            assert read().is_forced_off_on_mains
             server.run('kill "$(cat /run/nut/dummy-ups-rack.pid)"', check=True)
             assert wait_until(lambda: read().why_silent.startswith("upsd said: ERR D"), 60, 0.5), read()
 
 
-@pytest.mark.parametrize("answer", [None, b"", b"x" * 9000, b"SSH-2.0\x1b[2J\n" * 3, b'VAR u ups.status "WAIT"\n' * 3])
+@pytest.mark.parametrize("answer", [None, b"", b"x" * 9000, b"SSH-2.0\x1b[2J\n" * 6, b'VAR u ups.status "WAIT"\n' * 6])
 def test_any_other_answer_is_silence(answer, monkeypatch):
     monkeypatch.setattr(nut, "LIMIT_SECONDS", 0.5)
 

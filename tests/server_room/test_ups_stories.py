@@ -31,11 +31,13 @@ class Room:
 
     def __init__(self):
         self.flags, self.stops, self.scene, self.alarms, self.serves = "OL", 0, None, None, None
+        self.runtime_seconds = None
 
     @contextmanager
     def wired(self):
         async def read_ups(_):
-            return UpsReading(tuple(self.flags.split()), why_silent="" if self.flags else "no connection")
+            why_silent = "" if self.flags else "no connection"
+            return UpsReading(tuple(self.flags.split()), None, self.runtime_seconds, why_silent)
 
         async def run_and_tell_judge(engine):
             goals = self.scene.world.goals
@@ -82,6 +84,21 @@ async def the_power_returns_before_the_battery_is_empty(room):
     await sleep(30)
     assert room.is_stopped()
     room.flags = "OL CHRG LB"
+
+
+async def the_runtime_is_short_before_the_battery_is_low(room):
+    room.flags, room.runtime_seconds = "OB DISCHRG", 400
+    await until(30, lambda: room.alarms() == {"on-battery"})
+    assert room.serves()
+    room.runtime_seconds = 290
+    await until(30, lambda: room.stops)
+    room.runtime_seconds = 900  # with less load
+    await until(60, room.is_stopped)
+    await until(30, lambda: room.alarms() == {"stopped-for-ups"})
+    room.flags = "FSD OL"
+    await sleep(30)
+    assert room.is_stopped()
+    room.flags = "OL CHRG"
 
 
 async def the_battery_runs_out(room):
@@ -181,6 +198,7 @@ PAIRS = {
 }
 STORIES = (
     the_power_returns_before_the_battery_is_empty,
+    the_runtime_is_short_before_the_battery_is_low,
     the_battery_runs_out,
     the_power_returns_during_the_stop,
     the_power_ends_during_the_stop,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 import anyio
 from anyio.streams.buffered import BufferedByteReceiveStream
@@ -12,7 +13,14 @@ from orchestrator.text.sanitize import decode_and_sanitize
 from states.abilities.ups.facts import UpsReading
 
 LIMIT_SECONDS, LONGEST_LINE_BYTES = 4.0, 4096
-VARIABLES = ("ups.status", "battery.charge", "battery.runtime")
+VARIABLES = (
+    "ups.status",
+    "battery.charge",
+    "battery.runtime",
+    "battery.charge.low",
+    "battery.runtime.low",
+    "ups.alarm",
+)
 
 
 async def read_ups(address: UpsAddress) -> UpsReading:
@@ -31,10 +39,22 @@ async def read_ups(address: UpsAddress) -> UpsReading:
         return UpsReading(why_silent=f"no connection: {cause}")
     except (anyio.IncompleteRead, anyio.DelimiterNotFound, anyio.BrokenResourceError):
         return UpsReading(why_silent="the server has not answered as NUT's upsd does")
-    status, charge, runtime = map(_value, said)
+    return parse_answers(said)
+
+
+def parse_answers(said: Sequence[str]) -> UpsReading:
+    """Convert upsd's line for each of VARIABLES."""
+    status, charge, runtime, low_charge, low_runtime, alarm = map(_value, said)
     if not {"OL", "OB", "FSD"} & set(status.split()):
         return UpsReading(why_silent=f"upsd said: {said[0][:100]}")
-    return UpsReading(tuple(status.split()), _number(charge), _number(runtime))
+    return UpsReading(
+        tuple(status.split()),
+        _number(charge),
+        _number(runtime),
+        low_percent=_number(low_charge),
+        low_seconds=_number(low_runtime),
+        alarm=alarm.strip()[:100] if "ALARM" in status.split() else "",
+    )
 
 
 def _value(line: str) -> str:
