@@ -111,7 +111,13 @@ def _table(config: Config, found: Found) -> str:
         client, paths = event.client, (shown(as_typed(config, one)) for one in (event.path, event.target) if one)
         machine = f"{client.machine} ({client.address})" if client.machine else client.address
         rows.append(
-            (format_time(event.at), shown(client.user), shown(machine), event.action.value, "  ->  ".join(paths))
+            (
+                format_time(event.at),
+                shown(client.user) or "unknown",
+                shown(machine),
+                event.action.value,
+                "  ->  ".join(paths),
+            )
         )
     return align_columns(rows)
 

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+from pathlib import Path
+
 import pytest
 
 from fixtures.lab.system import wait_until
-from orchestrator.abilities.audit.events import parse_samba_line
-from orchestrator.abilities.audit.whole_reports import without_repeated_writes
+from orchestrator.abilities.audit.deleters import changes_among
+from orchestrator.abilities.audit.reader import EventReader
 from orchestrator.abilities.ransomware import lock_out
 from orchestrator.abilities.ransomware import places as ransomware_places
 from orchestrator.abilities.versions.places import ROOM_FILE
@@ -37,12 +41,26 @@ def can(pair, user, command):
     return pair.can(user, "the-word", command, share="described")
 
 
+def changes_since(pair, before=""):
+    reader = EventReader({"files": "/srv/files"})
+    lines = pair.first.read(str(places.SPOOL_FILE)).removeprefix(before).splitlines()
+    print(*lines, sep="\n")
+    return changes_among(reader.read(lines, 0, "nobody") + reader.read([], 10, "nobody"))
+
+
+def changes_by_clients(pair, *steps):
+    """Each step: a user, and what `handles_client.py` is to do."""
+    before, client = pair.first.read(str(places.SPOOL_FILE)), Path(__file__).with_name("handles_client.py")
+    subprocess.run([*pair.first.argv()[:2], "--net", sys.executable, client, *steps], check=True, timeout=120)
+    return [
+        (one.client.user, one.action.value, one.path.removeprefix("files/all/")) for one in changes_since(pair, before)
+    ]
+
+
 def test_changes_are_reported_and_reading_is_not(pair):
     work = 'mkdir "Größe [1]"; put /etc/hosts a; put /etc/hosts a:note; get a /dev/null; ls; rename a "Größe [1]/b"; deltree "Größe [1]"'
     assert can(pair, "bob", work)
-    lines = pair.first.read(str(places.SPOOL_FILE)).splitlines()
-    parsed = (parse_samba_line(line, 0, {"files": "/srv/files"}, "nobody") for line in lines)
-    events = list(without_repeated_writes(filter(None, parsed)))
+    events = changes_since(pair)
     assert [(one.action.value, one.path, one.target) for one in events] == [
         ("created", "files/all/Größe [1]", ""),
         ("wrote", "files/all/a", ""),
@@ -62,7 +80,31 @@ def test_opening_a_file_with_the_right_to_write_is_no_change(pair):
     assert can(pair, "bob", "open opened")
     lines = pair.first.read(str(places.SPOOL_FILE)).removeprefix(before).splitlines()
     assert any(line.endswith("/opened") for line in lines)
-    assert not any(parse_samba_line(line, 0, {"files": "/srv/files"}, "nobody") for line in lines)
+    assert not changes_since(pair, before)
+
+
+@pytest.mark.parametrize("make", ["put /etc/hosts", "mkdir"])
+@pytest.mark.parametrize("opens", ["read", "maximum"])
+def test_who_has_deleted_what_another_one_has_open(pair, make, opens):
+    assert can(pair, "anna", f"{make} shared")
+    steps = (f"anna {opens} shared", "bob delete shared", "bob close shared", "anna close shared")
+    assert changes_by_clients(pair, *steps) == [("bob", "deleted", "shared")]
+
+
+def test_a_folder_that_an_open_makes_is_reported_once(pair):
+    steps = ("bob folder new", "bob close new")
+    assert changes_by_clients(pair, *steps, *steps) == [("bob", "created", "new")]
+
+
+def test_a_name_with_a_colon_is_no_stream(pair):
+    pair.first.run(
+        'cd /srv/files/all && mkdir -m 777 colon && install -m 666 /etc/hosts "colon/Minutes 10:30.txt"', check=True
+    )
+    before = pair.first.read(str(places.SPOOL_FILE))
+    assert can(pair, "bob", "cd colon; del *")
+    assert [(one.action.value, one.path) for one in changes_since(pair, before)] == [
+        ("deleted", "files/all/colon/Minutes 10:30.txt")
+    ]
 
 
 def restrict(pair, tmp_path, monkeypatch, clients, *, limits_room=False):

@@ -5,16 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from enum import Enum
-from posixpath import basename
 
 from attrs import frozen
 
-from orchestrator.file_server.flusher.on_node.reports import MARK, UNPROVEN, WRITE_OPERATIONS
+from orchestrator.file_server.flusher.on_node.reports import MARK, NEW_FOLDER, UNPROVEN, WRITE_OPERATIONS
 from states.abilities.ransomware.incident import Client
 
 SAMBA_LINE = re.compile(
     rf"(?:^|\] ) *{MARK}\|(?P<pid>\d+)\|(?P<user>[^|]*)\|(?P<address>[^|]+)\|(?P<machine>[^|]*)\|(?P<operation>\w+)\|ok\|"
-    r"(?:0x[0-9a-f]+\|(?P<kind>file|dir)\|(?P<disposition>\w+)\|)?(?P<path>/.*?)(?:\|(?P<target>/.*))?\Z",
+    r"(?:0x(?P<access>[0-9a-f]+)\|(?P<kind>file|dir)\|(?P<disposition>\w+)\|)?(?P<path>/.*?)(?:\|(?P<target>/.*))?\Z",
     re.DOTALL,
 )
 UNFIT_FOR_LISTS = re.compile(r'^[@+&]|["%\x00-\x1f]')
@@ -23,17 +22,23 @@ ESCAPES = {"\\": "\\\\", "\t": "\\t", "\n": "\\n"}
 
 
 class Action(Enum):
-    """The value stands in the log and in JSON."""
+    """The value stands in the log and in JSON. A search makes DELETED of the last two: see `deleters.py`."""
 
     CREATED = "created"
     WROTE = "wrote"
     MOVED = "moved"
     DELETED = "deleted"
+    OPENED = "opened"
+    DELETED_AT_CLOSE = "deleted-at-close"
+
+
+CHANGES = (Action.CREATED, Action.WROTE, Action.MOVED, Action.DELETED)
 
 
 @frozen
 class FileEvent:
-    """`path`, `target`: each begins with the name of its mount. `pid`: of the client's smbd; the log lacks it."""
+    """`path`, `target`: each begins with the name of its mount. `pid`: of the client's smbd. `access`: the rights that
+    an open has asked for. The log lacks these two."""
 
     at: float
     action: Action
@@ -41,23 +46,25 @@ class FileEvent:
     path: str
     target: str = ""
     pid: int = 0
+    access: int = 0
 
 
 def parse_samba_line(line: str, at: float, mounts: Mapping[str, str], guest: str) -> FileEvent | None:
-    """Return the change that a line of Samba's log reports. `mounts`: the path of each one by its name. `guest`: Samba's
+    """Return the change or the open that a line of Samba's log reports. `mounts`: the path of each one by its name. `guest`: Samba's
     `guest account`."""
     found = SAMBA_LINE.search(line)
     if found is None or (action := _action_of(found)) is None:
         return None
     path, target = (path_in_mount(one, mounts) for one in (found["path"], found["target"] or ""))
-    # A name with a colon is a stream, or the name under which Samba prepares a folder.
-    if not path or (action is Action.MOVED and not target) or any(":" in basename(one) for one in (path, target)):
+    if action is Action.MOVED and NEW_FOLDER in path:  # an open that makes a folder only if it is missing tells no more
+        action, path, target = Action.CREATED, target, ""
+    if not path or (action is Action.MOVED and not target) or NEW_FOLDER in path or path.endswith(":$DATA"):
         return None
     user, address = found["user"], found["address"]
     is_known = user not in ("", guest) and not user.startswith(UNPROVEN) and not UNFIT_FOR_LISTS.search(user)
     machine = "" if found["machine"] in (address, address.replace(":", "_")) else found["machine"]
     client = Client(user.removeprefix(UNPROVEN) or guest, address, machine, is_known)
-    return FileEvent(at, action, client, path, target, int(found["pid"]))
+    return FileEvent(at, action, client, path, target, int(found["pid"]), int(found["access"] or "0", 16))
 
 
 def _action_of(found: re.Match[str]) -> Action | None:
@@ -68,7 +75,7 @@ def _action_of(found: re.Match[str]) -> Action | None:
     if found["disposition"] == "create":
         return Action.CREATED
     truncates = found["disposition"] in ("supersede", "overwrite", "overwrite_if")
-    return Action.WROTE if found["kind"] == "file" and truncates else None
+    return Action.WROTE if found["kind"] == "file" and truncates else Action.OPENED
 
 
 def path_in_mount(path: str, mounts: Mapping[str, str]) -> str:

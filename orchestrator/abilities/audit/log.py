@@ -10,7 +10,9 @@ from pathlib import Path
 
 from attrs import Factory, define, frozen
 
-from orchestrator.abilities.audit.events import Action, FileEvent, escape, format_log_line, parse_log_line
+from orchestrator.abilities.audit.deleters import WAIT_SECONDS
+from orchestrator.abilities.audit.events import CHANGES, Action, FileEvent, escape, format_log_line, parse_log_line
+from states.abilities.ransomware.incident import Client
 from states.abilities.versions.room import DAY_SECONDS, MIB
 
 PART_BYTES, MOST_BYTES = 8 * MIB, 512 * MIB
@@ -40,7 +42,8 @@ class AuditLog:
         new = [one for one in events if self.days and not self._is_repeated(one)]
         if not new:
             return
-        part, at = self._part, int(new[0].at)
+        on_time = (one.at for one in new if one.action is not Action.OPENED)
+        part, at = self._part, int(next(on_time, new[0].at + WAIT_SECONDS))
         if part is None or not part.exists() or not 0 <= at - int(part.stem) < DAY_SECONDS or _is_full(part):
             self.folder.mkdir(0o700, parents=True, exist_ok=True)
             part = self._part = self.folder / f"{at}.log"
@@ -51,9 +54,12 @@ class AuditLog:
     def _is_repeated(self, event: FileEvent) -> bool:
         if len(self._written) > 10_000 or event.action is Action.MOVED:
             self._written.clear()
+        if event.action is Action.OPENED:
+            return False
         who, at = self._written.pop(event.path, ("", 0.0))
-        is_repeated = event.action is Action.WROTE and who == event.client.key and 0 <= event.at - at < REPEAT_SECONDS
-        if event.action in (Action.WROTE, Action.CREATED):
+        is_write = event.action in (Action.WROTE, Action.CREATED)  # a new folder is reported twice
+        is_repeated = is_write and who == event.client.key and 0 <= event.at - at < REPEAT_SECONDS
+        if is_write:
             self._written[event.path] = event.client.key, at if is_repeated else event.at
         return is_repeated
 
@@ -82,7 +88,8 @@ def fold(text: str) -> str:
 @frozen
 class Search:
     """`path`: begins with the name of its mount. It finds what has happened to that path, below it, and to the folders
-    above it. `text`: a part of a path. `who`: a user, or a machine by its name or address. `actions`: empty for all."""
+    above it. `text`: a part of a path. `who`: a user, or a machine by its name or address. `actions`: empty for all
+    changes. DELETED_AT_CLOSE counts as DELETED, and matches each `who`, because its line has the wrong client."""
 
     path: str = ""
     text: str = ""
@@ -98,8 +105,8 @@ class Search:
         wanted = (
             [f"\t{escape('/'.join(names))}", *(f"{one}{end}" for one in above for end in "\t\n")],
             [escape(fold(self.text))],
-            [escape(fold(self.who))],
-            [f"\t{one}\t" for one in self.actions] or [""],
+            [escape(fold(self.who)), f"\t{Action.DELETED_AT_CLOSE.value}\t"] if self.who else [""],
+            [f"\t{one}" for one in self.actions] or [""],
         )
         pieces = [[re.split(rb"[\x80-\xff]+", os.fsencode(one)) for one in choices] for choices in wanted]
         for part in reversed(log_parts(folder)):
@@ -122,16 +129,24 @@ class Search:
             if event is not None and self._matches(event):
                 yield event
 
-    def _matches(self, event: FileEvent) -> bool:
-        client, paths = event.client, [fold(one) for one in (event.path, event.target) if one]
+    def is_by(self, client: Client) -> bool:
+        """Whether `who` means this client."""
         known_as = (client.user, client.user.rpartition("\\")[2], client.address, client.machine)
-        path, takes_folder = f"{fold(self.path)}/", event.action in (Action.MOVED, Action.DELETED)
+        return not self.who or fold(self.who) in map(fold, known_as)
+
+    def _matches(self, event: FileEvent) -> bool:
+        paths, is_at_close = (
+            [fold(one) for one in (event.path, event.target) if one],
+            event.action is Action.DELETED_AT_CLOSE,
+        )
+        action = Action.DELETED if is_at_close else event.action
+        path, takes_folder = f"{fold(self.path)}/", action in (Action.MOVED, Action.DELETED)
         has_path = any(f"{one}/".startswith(path) or (takes_folder and path.startswith(f"{one}/")) for one in paths)
         return (
             self.since <= event.at <= self.until
-            and (not self.who or fold(self.who) in map(fold, known_as))
+            and (is_at_close or self.is_by(event.client))
             and (not self.path or has_path)
-            and (not self.actions or event.action.value in self.actions)
+            and (action.value in self.actions if self.actions else action in CHANGES)
             and any(fold(self.text) in one.partition("/")[2] for one in paths)
         )
 

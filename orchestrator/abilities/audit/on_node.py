@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 import sys
-from itertools import islice
 from typing import Any
 
 from attrs import asdict
 
 from orchestrator.abilities.audit import places
+from orchestrator.abilities.audit.events import Action
 from orchestrator.abilities.audit.log import Search, log_parts
 from orchestrator.abilities.versions.answers import answer
 
 
-def search(most: int, **wanted: Any) -> dict[str, object]:
-    """Return the newest events that match, and when the log begins."""
-    events = islice(Search(**wanted).events_in(places.LOG_DIR), most)
-    found = [{**asdict(one), "action": one.action.value} for one in events]
+def search(most: int, only_paths: list[str] | None = None, **wanted: Any) -> dict[str, object]:
+    """Return the newest events that match, and when the log begins. A deletion whose client may turn out to be another
+    one than the wanted one does not count towards `most`."""
+    asked, paths, found = Search(**wanted), set(only_paths or ()), []
+    for one in (one for one in asked.events_in(places.LOG_DIR) if not paths or one.path in paths):
+        found.append({**asdict(one), "action": one.action.value})
+        most -= not (asked.who and one.action is Action.DELETED_AT_CLOSE)
+        if not most:
+            break
     return {"events": found, "since": next((int(one.stem) for one in log_parts(places.LOG_DIR)), None)}
 
 

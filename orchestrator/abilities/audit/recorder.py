@@ -9,10 +9,12 @@ from pathlib import Path
 from attrs import Factory, define
 
 from orchestrator.abilities.audit import places
-from orchestrator.abilities.audit.events import FileEvent, parse_samba_line, path_in_mount
+from orchestrator.abilities.audit.deleters import changes_among
+from orchestrator.abilities.audit.events import FileEvent, path_in_mount
 from orchestrator.abilities.audit.log import AuditLog
+from orchestrator.abilities.audit.reader import EventReader
 from orchestrator.abilities.audit.spool import Spool
-from orchestrator.abilities.audit.whole_reports import HOLD_SECONDS, LineJoiner, without_repeated_writes
+from orchestrator.abilities.audit.whole_reports import HOLD_SECONDS
 from orchestrator.abilities.versions.settings import GuardSettings
 from orchestrator.file_server.flusher.on_node.owners_samba import OwnersSamba
 from orchestrator.file_server.flusher.on_node.places import SPOOL_DIR, SPOOL_FILE
@@ -24,7 +26,7 @@ SETTINGS_SECONDS = 30.0
 
 @define
 class Recorder:
-    """`hear`: gets each batch of events, and must not wait. `failure`: why the log cannot be written."""
+    """`hear`: gets each batch of changes, and must not wait. `failure`: why the log cannot be written."""
 
     settings: GuardSettings
     hear: Callable[[list[FileEvent]], None]
@@ -42,19 +44,17 @@ class Recorder:
         """Record for ever. Raises OSError if the reports cannot be read."""
         SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
         spool, log = Spool(SPOOL_FILE), AuditLog(places.LOG_DIR, self.settings.rules.audit_days)
-        settings_at, joiner = -SETTINGS_SECONDS, LineJoiner()
+        settings_at, reader = -SETTINGS_SECONDS, EventReader(self.mounts)
         try:
             while True:
                 if is_due := time.monotonic() - settings_at >= SETTINGS_SECONDS:
                     settings_at = time.monotonic()
                     self.samba = OwnersSamba.read(Path(self.settings.smb_conf))
-                reports = joiner.join(spool.take_lines(), time.time())
-                parsed = (parse_samba_line(text, at, self.mounts, self.samba.guest) for at, text in reports)
-                events = list(without_repeated_writes(filter(None, parsed)))
-                self.hear(events)
+                events = reader.read(spool.take_lines(), time.time(), self.samba.guest)
+                self.hear(changes_among(events))
                 self._write(log, events, trims=is_due)
                 time.sleep(BATCH_SECONDS)  # so that a busy smbd does not wake this thread for each line
-                spool.wait(HOLD_SECONDS if joiner.held else SETTINGS_SECONDS)
+                spool.wait(HOLD_SECONDS if reader.holds_back else SETTINGS_SECONDS)
         finally:
             spool.close()
 
