@@ -99,8 +99,15 @@ def test_batches_are_whole_folders_of_about_the_same_count():
     assert found.finish() == [(["/a/b", "/a/c"], 10), (["/a", r"/a \[e\]"], 33)]
 
 
-@pytest.mark.parametrize(("count", "is_complete"), [(100, True), (101, False)])
-def test_a_few_unreadable_files_are_named_and_many_fail_the_backup(tmp_path, monkeypatch, count, is_complete):
+@pytest.mark.parametrize(
+    ("count", "is_folder", "is_complete"), [(100, False, True), (101, False, False), (1, True, False)]
+)
+def test_a_few_unreadable_files_are_named_and_more_fail_the_backup(
+    tmp_path, monkeypatch, count, is_folder, is_complete
+):
+    if is_folder:
+        (tmp_path / "a0").mkdir()
+
     def run(_, stage, *__, hear=None, tolerates=None, folder=None, **___):
         said = Complaints(tolerates)
         if stage == "backup":

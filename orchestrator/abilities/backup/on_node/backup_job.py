@@ -169,6 +169,8 @@ class Backup(Job):
         unreadable: set[str] = set()
 
         def tolerates(path: str, why: str) -> bool:
+            if why != TOO_LONG and _is_folder(_path_in(folder, path)):
+                return False  # restic reports one error, however much is in it
             if why != TOO_LONG and len(unreadable) <= MOST_UNREADABLE:
                 unreadable.add(path)
             return folder != self.settings and len(unreadable) <= MOST_UNREADABLE
@@ -181,8 +183,8 @@ class Backup(Job):
         said = self.restic.run(
             "backup", "backup", "--json", *words, ".", folder=str(folder), hear=hear, tolerates=tolerates
         )
-        for path, why in said.tolerated.items():  # restic names some by their place here, and some by that in its tree
-            self.left_out[Path(path) if f"{path}/".startswith(f"{folder}/") else folder / path.lstrip("/")] = why
+        for path, why in said.tolerated.items():
+            self.left_out[_path_in(folder, path)] = why
         return summary
 
     def _try_restore(self) -> dict[str, Any]:
@@ -250,6 +252,15 @@ def smaller_part(part: str, number: int, stored_bytes: int, most_bytes: int) -> 
     """Return `part`, such as "3/50", or a smaller one if it has more than `most_bytes`. `number`: of the trial."""
     parts = min(math.ceil(stored_bytes / most_bytes), MOST_PARTS) if most_bytes else 0
     return f"{number % parts + 1}/{parts}" if parts > int(part.partition("/")[2]) else part
+
+
+def _path_in(folder: Path, named: str) -> Path:
+    """restic names some files by their place here, and some by that in its tree."""
+    return Path(named) if f"{named}/".startswith(f"{folder}/") else folder / named.lstrip("/")
+
+
+def _is_folder(path: Path) -> bool:
+    return os.path.isdir(path) and not os.path.islink(path)  # noqa: PTH112, PTH114 - these survive an I/O error
 
 
 def choose_sample(top: Path, seed: int, left_out: Container[Path] = ()) -> list[Path]:
