@@ -29,7 +29,7 @@ NODE_PARTS: dict[str, tuple[NodePart, ...]] = {
     "shares": (
         P("SHARES_CONF", "/etc/samba/orchestrate.conf", "the shares, which smb.conf includes"),
         P("MODULES_CONF", "/etc/samba/orchestrate.modules.conf", "on GFS2: our modules for the shares that take their others from smb.conf"),
-        P("CLOSED_CONF", "/etc/samba/orchestrate.closed.conf", "encryption, signing, and what strangers may see"),
+        P("CLOSED_CONF", "/etc/samba/orchestrate.closed.conf", "encryption, signing, directory leases, and what strangers see"),
         P("PRIVATE_FOLDER_PROGRAM", "/etc/samba/orchestrate-private-folder", "makes a user's own folder"),
         P("SMBD_DROP_IN", "/etc/systemd/system/smbd.service.d/orchestrate.conf", "settings of smbd's unit"),
         P("FLUSHER_UNIT", "orchestrate-flusher", "makes Samba wait until a change is on the disks, and passes changes on to the audit log"),

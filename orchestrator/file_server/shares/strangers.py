@@ -1,7 +1,7 @@
 """Closes Samba to strangers, as far as that keeps out no client for which the owner has made room.
 
 What is possible depends on the owner's smb.conf, too. So the settings are chosen from what each node has, and lie in
-a file of their own.
+a file of their own. That file also has a setting that only some releases of Samba know.
 """
 
 from __future__ import annotations
@@ -50,12 +50,13 @@ def parse_sections(text: str) -> Sections:
 @frozen
 class NodeSamba:
     """`effective`: what testparm prints. `own`: smb.conf itself. `ours`: the text of CLOSED_CONF. `accounts_expire`: a
-    Unix account has a last day."""
+    Unix account has a last day. `knows_directory_leases`: Samba does from 4.22 on."""
 
     effective: Sections
     own: Sections
     ours: str = ""
     accounts_expire: bool = False
+    knows_directory_leases: bool = False
 
     @property
     def guest_shares(self) -> list[str]:
@@ -85,6 +86,8 @@ def closing_lines(config: Config, samba: NodeSamba) -> Iterator[str]:
         wanted["server multi channel support"] = "no"
     if samba.accounts_expire:  # only PAM keeps such an account out, but it makes each login slow
         wanted["obey pam restrictions"] = "yes"
+    if samba.knows_directory_leases:  # a restore or an NFS client breaks no lease, so Windows would keep an old listing
+        wanted["smb3 directory leases"] = "no"
     yield from (f"{option} = {value}" for option, value in wanted.items() if not samba.has_chosen(option))
     if not has_guests:  # Debian's smb.conf takes each unknown name for a guest, who could list the shares
         yield "map to guest = never"
@@ -101,7 +104,8 @@ def parse_node_samba(said: str) -> NodeSamba | None:
     if "[global]" not in (effective := sections.get("effective") or ""):
         return None
     own, ours = parse_sections(sections.get("own") or ""), (sections.get("ours") or "").strip()
-    return NodeSamba(parse_sections(effective), own, ours, sections.get("accounts-expire") is not None)
+    expire, knows_leases = (sections.get(name) is not None for name in ("accounts-expire", "directory-leases"))
+    return NodeSamba(parse_sections(effective), own, ours, expire, knows_leases)
 
 
 async def close_to_strangers(
@@ -117,7 +121,7 @@ async def close_to_strangers(
         text = render_closed_conf(config, samba)
         if text.strip() == samba.ours:
             return [] if mends else list(_left_open(config, node, samba))
-        why = f"{CLOSED_CONF} is missing, or does not fit smb.conf"
+        why = f"{CLOSED_CONF} is missing, or does not fit smb.conf or this Samba"
         if mends:
             write = ("write_closed_conf", CLOSED_CONF, text)
             outcome = await call_node(transport, node, SCRIPT, write, effect=CommandEffect.IDEMPOTENT)

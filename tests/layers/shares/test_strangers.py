@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import sys
 
 import anyio
 import pytest
@@ -14,6 +15,14 @@ from tests.users.pair_support import started_pair
 
 pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
 WORD = "her-word"
+ASK_FOR_DIRECTORY_LEASES = """
+import uuid
+from smbprotocol.connection import Capabilities, Connection
+connection = Connection(uuid.uuid4(), "127.0.0.1")
+connection.client_capabilities |= Capabilities.SMB2_GLOBAL_CAP_DIRECTORY_LEASING | Capabilities.SMB2_GLOBAL_CAP_LEASING
+connection.connect()
+print(connection.supports_directory_leasing)
+"""
 
 
 @pytest.fixture(scope="module")
@@ -67,7 +76,7 @@ def session_of(pair, *options):
 
 
 def test_strangers_learn_nothing_and_users_are_encrypted_or_signed(pair):
-    assert close(pair, mends=False) == [f"{CLOSED_CONF} is missing, or does not fit smb.conf"]
+    assert close(pair, mends=False) == [f"{CLOSED_CONF} is missing, or does not fit smb.conf or this Samba"]
     assert strangers_learn(pair) == {"described", "anna"}
     assert (close(pair), close(pair, mends=False), strangers_learn(pair)) == ([], [], set())
     assert "AES-128-GCM" in session_of(pair)
@@ -87,6 +96,19 @@ def test_the_owners_choice_holds(pair):
     close(pair)
     close(pair, "[global]\nServer SMB Encrypt = off\nserver min protocol = NT1")
     assert ("AES-128-GCM" in session_of(pair), "signing" in pair.first.read(CLOSED_CONF)) == (False, False)
+
+
+def test_no_client_gets_a_lease_on_a_folder(pair):
+    def is_offered():
+        argv = [*pair.first.argv()[:2], "--net", sys.executable, "-c", ASK_FOR_DIRECTORY_LEASES]
+        return subprocess.run(argv, capture_output=True, text=True, check=True, timeout=60).stdout == "True\n"
+
+    version = tuple(map(int, pair.first.run("smbd -V").stdout.split()[1].split(".")[:2]))
+    pair.first.run("smbcontrol smbd reload-config", check=True)
+    assert is_offered() is (version >= (4, 22))
+    close(pair)
+    assert not is_offered()
+    assert "nknown parameter" not in pair.first.run("testparm -s 2>&1").stdout
 
 
 def test_an_expired_account_stays_out(pair):
