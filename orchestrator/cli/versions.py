@@ -9,7 +9,6 @@ import string
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager
 from functools import partial
-from itertools import groupby
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -19,6 +18,7 @@ import click
 from orchestrator.abilities.versions.copy_back import CHANGED, DELETED, FAILED, HIDDEN, KEPT, NEW
 from orchestrator.abilities.versions.files import guard_settings
 from orchestrator.abilities.versions.hide import hide, read_lists, unhide
+from orchestrator.abilities.versions.history_lines import history_lines
 from orchestrator.abilities.versions.pair import VersionedPair, delete_versions, look_at_versions, resume_writes
 from orchestrator.abilities.versions.paths import (
     PathInMount,
@@ -134,7 +134,7 @@ def _describe_taken(taken: TakenVersion) -> str:
 @json_option
 @click.pass_obj
 def list_versions(obj: dict[str, Path | None], path: str | None, as_json: bool) -> int:
-    """List the versions, or those in which one file differs. Changes nothing.
+    """List the versions, or which of them have which state of one file. Changes nothing.
 
     PATH begins with the name of a share or an export: files/letters/offer.odt"""
     config, settings = read_versions_config(obj)
@@ -206,13 +206,7 @@ def _not_asked_lines(pair: VersionedPair) -> list[str]:
 async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[str]]:
     async with open_pair(config) as pair:
         place, rows = await pair.history_of(place)
-    lines = []
-    for (kind, size, written), same in groupby(rows, lambda row: (row["kind"], row["bytes"], row["written"])):
-        at = list(same)[-1]["at"]
-        what = "folder" if kind == "folder" else f"{size} bytes"
-        lines.append(
-            f"{'now' if at is None else format_time(at):19}  {f'{what}, written {format_time(written)}' if kind else 'missing'}"
-        )
+    lines = list(history_lines(rows))
     lines += _similar_lines(place, rows[-1].pop("similar", ()))
     lines += _not_asked_lines(pair)
     return {"versions": rows[:-1], "now": rows[-1]}, lines

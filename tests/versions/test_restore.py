@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import json
 import os
+import re
 import shutil
 import time
 from contextlib import asynccontextmanager
@@ -22,6 +23,7 @@ from orchestrator.abilities.versions import pair as versioned_pair
 from orchestrator.abilities.versions import restore as restore_job
 from orchestrator.abilities.versions.answers import NodeError
 from orchestrator.abilities.versions.files import guard_settings
+from orchestrator.abilities.versions.history_lines import history_lines
 from orchestrator.abilities.versions.pair import VersionedPair
 from orchestrator.abilities.versions.paths import format_time, version_at
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
@@ -229,7 +231,30 @@ def test_odd_and_missing_names_are_taken_as_they_are(office):
         assert "bytes" in typed("list", f"office/{name}").output
         assert restore(f"office/{name}/", "--yes").return_value == 0
         assert (office.now / name).read_text() == name
-    assert typed("list", "office/Briefe/never").output.split() == ["now", "missing"]
+    assert typed("list", "office/Briefe/never").output == f"{format_time(AT)}, and now  missing\n"
+
+
+def test_the_list_names_the_version_that_has_the_present_content_and_no_other(office):
+    old, now = (top / "Briefe/Angebot Müller.odt" for top in (office.old, office.now))
+    path, looks = "office/Briefe/Angebot Müller.odt", f"5 bytes, written {format_time(AT)}"
+    now.unlink()
+    now.hardlink_to(old)  # as in a snapshot, all its times are the same
+    assert typed("list", path).output == f"{format_time(AT)}, and now  {looks}\n"
+    now.unlink()
+    while not now.exists() or now.stat().st_ctime == old.stat().st_ctime:
+        now.write_text("other")
+        os.utime(now, (AT, AT))
+    changed = f"content or rights changed {format_time(now.stat().st_ctime)}"
+    assert typed("list", path).output == f"{format_time(AT)}  {looks}\n{'now':19}  {looks}; {changed}\n"
+
+
+def test_the_list_gives_the_first_and_the_last_version_of_each_state():
+    kinds = {1: None, 2: None, 3: "file", 4: "file", 5: "file", None: "file"}
+    rows = [{"at": at, "kind": kind, "bytes": kind and 7, "written": kind and 2} for at, kind in kinds.items()]
+    assert [re.split(" {2,}", line) for line in history_lines(rows)] == [
+        [f"{format_time(1)} to {format_time(2)}", "missing"],
+        [f"{format_time(3)} to {format_time(5)}, and now", f"7 bytes, written {format_time(2)}"],
+    ]
 
 
 def test_a_full_disk_is_named_also_if_the_call_had_only_a_descriptor(office, tmp_path, monkeypatch, capsys):

@@ -77,6 +77,7 @@ class Commands:
                 found = status_of(folder, names[-1] if names else ".")
             kind = None if found is None else "folder" if stat.S_ISDIR(found.st_mode) else "file"
             rows.append({"at": at, "kind": kind, "bytes": found and found.st_size, "written": found and found.st_mtime})
+            rows[-1]["changed"] = found and found.st_ctime
         if not (only_versions or any(row["kind"] for row in rows)):
             with ExitStack() as stack:
                 folders = [stack.enter_context(opened(path, FOLDER)) for path in reversed(tops.values())]
