@@ -111,8 +111,13 @@ def _disagreement(clocks: Sequence[NodeClock], ahead: Mapping[str, float]) -> Cl
     first, last = max(ahead, key=ahead.__getitem__), min(ahead, key=ahead.__getitem__)
     error, jumps = ahead[first] - ahead[last], [_describe_jump(one) for one in clocks if one.jump]
     synchronised = [one.node for one in clocks if one.is_synchronised]
+    nodes = [one.node for one in clocks]
     majority = [one for one in ahead if 2 * sum(_agree(ahead, (one, other)) for other in ahead) > len(ahead)]
+    if _agree(ahead, nodes):  # the nodes mostly have their time from one source, so they do not outvote an outsider
+        majority = []
     steady = [one.node for one in clocks if one.record and not one.jump] if jumps else []
+    if len(jumps) == len(clocks):
+        steady = [one for one in ahead if one not in nodes]
     witnesses = (
         (synchronised, f"a time server confirms the clock of {join_with_and(synchronised)}"),
         (majority, f"{join_with_and(majority)} agree"),

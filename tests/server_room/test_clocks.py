@@ -18,6 +18,8 @@ from fixtures.sim.supervising import NAME, Watchman
 from fixtures.sim.transport import SimTransport
 from fixtures.situations import ONE, OTHER
 from orchestrator.config.supervise import SuperviseSection
+from orchestrator.node.clocks import ClockReader
+from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.clocks import CLOCKS, wary_of_clocks
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
@@ -48,7 +50,9 @@ def clock(node, ahead=0, *, jumped=0, **more):
         ((clock("a"), clock("b", YEAR, jumped=YEAR, is_synchronised=True)), "", ("a",)),  # both were wrong
         ((clock("a", is_synchronised=True), clock("b", YEAR, is_synchronised=True)), "", ()),
         ((clock("a"), clock("b", -YEAR)), "admin", ("b",)),
-        ((clock("a", YEAR), clock("b", YEAR)), "admin", ("admin",)),
+        ((clock("a", YEAR), clock("b", YEAR)), "admin", ()),
+        ((clock("a", YEAR, is_synchronised=True), clock("b", YEAR)), "admin", ("admin",)),
+        ((clock("a", YEAR, jumped=YEAR), clock("b", YEAR, jumped=YEAR)), "admin", ("a", "b")),
         ((clock("a", YEAR),), "admin", ()),
         ((clock("a"), clock("b", jumped=YEAR)), "", None),  # b was corrected
         ((clock("a", jumped=YEAR), clock("b", jumped=YEAR)), "", ()),
@@ -100,13 +104,13 @@ def test_with_the_clock_of_this_kernel_a_probe_starts_no_job_and_keeps_its_alarm
     assert (answer.problems, journals) == (((failed, old), [None]) if is_paused else ((failed, new), ["journal"]))
 
 
-def give_clocks(world):
+def give_clocks(world, synchronised="no"):
     for machine in world.machines:
         machine.epoch = EPOCH
         machine.files.live["/proc/stat"] = lambda one=machine: (
             f"cpu 1 2\nbtime {int(one.epoch + one.clock() - float(one.files.read('/proc/uptime').split()[0]))}\n"
         )
-        machine.tools["timedatectl"] = lambda call: call.out("no\n") or 0
+        machine.tools["timedatectl"] = lambda call: call.out(f"{synchronised}\n") or 0
 
 
 def marked(world):
@@ -161,7 +165,7 @@ def test_a_jump_of_the_supervisors_clock_starts_no_verify_and_makes_none_overdue
     async def live(scene):
         await scene.brought_up()
         world, log, ahead = scene.world, Mock(), [0]
-        give_clocks(world)
+        give_clocks(world, synchronised="yes")
         remote = NodeScriptRunner(world.config, SimTransport(world, NAME), world.now)
 
         def verifies():
@@ -184,3 +188,33 @@ def test_a_jump_of_the_supervisors_clock_starts_no_verify_and_makes_none_overdue
                 watchman.kill()
 
     assert not play(0, live, config, make=ServiceStack).unknown()
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_if_both_nodes_are_ahead_the_advice_is_about_their_clocks(layout):
+    async def live(scene):
+        await scene.brought_up()
+        world = scene.world
+        give_clocks(world)
+        remote = NodeScriptRunner(world.config, SimTransport(world, NAME), world.now)
+        facts = await look_at_all_nodes(remote)
+
+        async def problems_after_jump(seconds):
+            for machine in world.machines:
+                machine.epoch += seconds
+            return (await CLOCKS.ask(Question(remote, facts, EPOCH + world.now()))).problems
+
+        (unwatched,) = await problems_after_jump(YEAR)
+        assert "nothing shows which is right" in unwatched.what
+        assert unwatched.remedy.startswith(f"on {ONE} and {OTHER} and ")
+        assert not await problems_after_jump(-YEAR)
+        reader = ClockReader.at(EPOCH + world.now(), remote, facts)
+        await reader.note_verdict(await reader.read())
+        (watched,) = await problems_after_jump(YEAR)
+        assert watched.what.startswith(f"the time on {ONE} and {OTHER} is wrong")
+        assert watched.remedy.startswith(f"on {ONE} and {OTHER}, read")
+        await reader.note_verdict(await reader.read())
+        assert marked(world) == [True, True], "else a year of versions would expire"
+
+    make_config, stack = LAYOUTS[layout]
+    assert not play(0, live, make_config(), make=stack).unknown()
