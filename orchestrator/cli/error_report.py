@@ -57,10 +57,8 @@ def format_error_message(error: OrchestrateError) -> str:
     if not isinstance(error, RefusedError):
         return str(error)
     refused = error.refused
-    return (
-        f"refused: {refused.what} (rule {refused.rule})\n  seen: {refused.evidence}\n"
-        f"  next: {one_sentence_per_line(refused.remedy, ' ' * 8)}"
-    )
+    what = f"could not {refused.what}" if refused.is_failed_step else f"refused: {refused.what} (rule {refused.rule})"
+    return f"{what}\n  seen: {refused.evidence}\n  next: {one_sentence_per_line(refused.remedy, ' ' * 8)}"
 
 
 def report_from_usage_error(error: click.ClickException) -> ErrorReport:

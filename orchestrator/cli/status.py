@@ -32,7 +32,7 @@ from orchestrator.drbd.forecasts import build_forecaster, forecasts_to_json
 from orchestrator.node.job_record import job_to_json
 from orchestrator.node.records import drill_to_json
 from orchestrator.probes.all_probes import gaps_among
-from orchestrator.probes.health import cluster_health
+from orchestrator.probes.health import cluster_health, status_exit_code
 from orchestrator.render.addresses import addresses_to_json
 from states.abilities.drift.problems import drift_problems
 from states.abilities.drill.last import last_drill
@@ -42,11 +42,11 @@ from states.abilities.symptoms.problems import next_step_with_symptoms
 from states.abilities.verify.record import last_verifies
 from states.abilities.verify.rules import VerifyResult
 from states.diagnosis import Cause
-from states.health.advice_during_repair import leave_up_to_supervisor
 from states.health.assessment import Assessment
 from states.health.last_tests import last_successes
 from states.health.resync_summary import RunningResync, running_resyncs
 from states.health.room import file_system_rooms
+from states.health.self_repair import self_repair_seen
 from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
@@ -88,8 +88,7 @@ def status(
     With NODE, as you type it for `ssh`, no cluster.toml is needed. With -c FOLDER, it prints one line for each
     cluster, the worst first.
 
-    It changes nothing. The exit code is 6 if a node cannot be reached, and else 10 if writes are stopped or
-    ransomware was noticed."""
+    It changes nothing. The exit code is 6 if a node cannot be reached, and else 10 if there is a danger."""
     path = obj["config"] or Path("cluster.toml")
     if plugin:
         from orchestrator.cli.status_plugin import run_plugin
@@ -104,9 +103,7 @@ def status(
         click.echo(json.dumps(status_to_json(config, facts, verified, nodes, probed), indent=2))
     else:
         print_status(config, facts, verified, nodes, probed, why=why, layers=layers, activities=activities)
-    if not all(node.reachable for node in facts.nodes):
-        return 6
-    return 10 if any(one.kind.fails_status for one in probed) else 0
+    return status_exit_code(facts, (*cluster_health(config, facts, probed).alarms, *probed))
 
 
 def print_status(
@@ -194,6 +191,7 @@ def _status_of_folder(folder: Path, as_json: bool, why: bool) -> int:
         config = await complete_config_from_nodes(written)
         facts, probed, _ = await _read_facts_with_checks(config, quiet=True)
         row = row_from_facts(config, facts, probed=probed)
+        row = evolve(row, exit_code=status_exit_code(facts, (*row.health.alarms, *probed)))
         if not as_json:
             return row
         return evolve(
@@ -209,7 +207,7 @@ def _next_step_advice(
     """Return the advice on what to type next. `nodes`: the nodes that were typed in place of a cluster.toml. Most
     commands need that file."""
     advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), probed)
-    advice = leave_up_to_supervisor(advice, build_forecaster(config, facts))
+    advice = self_repair_seen(build_forecaster(config, facts)).next_step(advice)
     if advice is None or not nodes:
         return advice
     if advice.command[:2] == STATUS:

@@ -20,13 +20,13 @@ from orchestrator.cli.common import (
     wall_clock,
 )
 from orchestrator.config import Config
+from orchestrator.drbd.forecasts import repair_policies
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import OrchestrateError
 from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.node.lease import own_holder_id
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.probes.all_probes import alarms_among, ask_probes
-from orchestrator.probes.health import repair_policies
 from orchestrator.probes.probe import Question
 from orchestrator.supervisor.daemon import SupervisorDaemon, load_all_configs
 from orchestrator.text.wrap_text import one_sentence_per_line

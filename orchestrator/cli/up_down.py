@@ -14,16 +14,18 @@ import anyio
 import click
 from attrs import asdict, frozen
 
-from orchestrator.abilities.backup.sheet import lines_for_first_backup
 from orchestrator.abilities.installation.in_force import (
     REPLACE_FLAG,
 )
 from orchestrator.abilities.up_down.down import take_down
+from orchestrator.abilities.up_down.introduction import Introduction
+from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.abilities.up_down.restart import restart_nodes
 from orchestrator.abilities.up_down.up import bring_up
 from orchestrator.advice_output import advice_to_json
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
+    VERBOSE,
     confirm_or_abort,
     read_config,
     require_known_node,
@@ -31,12 +33,13 @@ from orchestrator.cli.common import (
 )
 from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
-from orchestrator.config.share_addresses import dns_records, lines_for_clients
+from orchestrator.config.share_addresses import dns_records
 from orchestrator.render import (
     make_console,
     print_status_and_next_step,
     print_wrapped,
 )
+from orchestrator.run.run_outcome import RunOutcome
 from states.abilities.backup.record import JobOnNode
 from states.abilities.rehearsal.problems import rehearsal_problems
 from states.abilities.versions.layout import BackingVolume, describe_conversion
@@ -50,6 +53,8 @@ from states.model.service_checks import failed_check_advice
 from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
 from states.rules.stale_copy import RISK_FLAG
+
+NOTHING_NEW = Introduction({})
 
 
 @click.command()
@@ -86,7 +91,9 @@ def up(
     """Start everything on both nodes, in the right order.
 
     You can type `up` again at any time: it looks at the nodes first, does only what is missing, and changes nothing if
-    everything runs. To see what it would do: `orchestrate plan`."""
+    everything runs. To see what it would do: `orchestrate plan`.
+
+    It says how to open the shares only once, and again if that changes. --verbose always says it."""
     if risks and not degraded:
         raise click.UsageError(f"{RISK_FLAG} works only with --degraded")
     config = read_config(obj)
@@ -98,9 +105,24 @@ def up(
     with open_invocation(obj, config, quiet=quiet) as typed:
         owner = _OwnerAtTerminal(config, may_ask=not as_json and sys.stdin.isatty(), quiet=quiet)
         outcome = bring_up(typed, goal, owner, waits=not no_wait, converts=convert_volumes)
-    has_only_repaired = goal.on_nodes and not typed.screen.has_shown_installation
-    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, with_shares=as_json or not has_only_repaired)
+        introduction = NOTHING_NEW if as_json or quiet else _choose_introduction(typed, outcome)
+        introduction.record(typed.journal)
+    records = [asdict(one) for one in dns_records(config)]
+    more = {"dns_records": records} if records else None
+    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, introduction=introduction, more=more)
     return 0
+
+
+def _choose_introduction(typed: Invocation, outcome: RunOutcome) -> Introduction:
+    """Return what `up` explains at its end: all with --verbose, and otherwise what is new after a change of the pair."""
+    goal = typed.config.build_goal(Direction.UP)
+    if summarize_serving(goal, outcome.facts).answer is not ServingState.YES:
+        return NOTHING_NEW
+    whole = Introduction.of_pair(typed.config, outcome.facts)
+    if click.get_current_context().meta.get(VERBOSE):
+        return whole
+    has_only_repaired = goal.on_nodes and not typed.screen.has_shown_installation
+    return whole.news(typed.journal) if outcome.sent and not has_only_repaired else NOTHING_NEW
 
 
 @frozen
@@ -189,16 +211,15 @@ def print_run_outcome(
     *,
     as_json: bool,
     quiet: bool,
-    with_shares: bool = False,
+    introduction: Introduction = NOTHING_NEW,
     more: Mapping[str, Any] | None = None,
 ) -> None:
-    """Print the outcome of a run. `with_shares`: also how to open them. `more`: further keys of the JSON."""
+    """Print the outcome of a run. Of a file server that was introduced before, only what is wrong is printed.
+    `more`: further keys of the JSON."""
     copying = list(running_resyncs(config.build_goal(Direction.UP), facts))
     if as_json:
         document: dict[str, Any] = {"reached": True, "steps_sent": sent, "warnings": list(reached.warnings)}
         document["advice"] = advice_to_json(next_step(config.build_goal(Direction.UP), facts), config.path)
-        if with_shares and (records := dns_records(config)):
-            document["dns_records"] = [asdict(one) for one in records]
         click.echo(json.dumps(document | ({"copying": copying} if copying else {}) | dict(more or {})))
         return
     for warning in reached.warnings:
@@ -207,8 +228,9 @@ def print_run_outcome(
         return
     if not sent and not copying and not any(rehearsal_problems(facts)) and failed_check_advice(facts) is None:
         click.echo(f"Nothing to do: everything {'runs' if reached.warnings else 'is as it should be'}.")
-    goal = config.build_goal(Direction.UP)
-    served = with_shares and sent and summarize_serving(goal, facts).answer is ServingState.YES
     brief = bool(config.service or config.samba.addresses)
-    between = [*lines_for_clients(config), *lines_for_first_backup(config, facts)] if served else []
-    print_status_and_next_step(config, facts, sys.stdout, brief=brief, between=between)
+    has_stack = bool(config.service or config.filesystem) and not config.cluster.uses_cman
+    only_wrong = has_stack and not introduction.is_first
+    print_status_and_next_step(
+        config, facts, sys.stdout, brief=brief, only_wrong=only_wrong, between=introduction.lines
+    )

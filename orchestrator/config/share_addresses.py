@@ -31,13 +31,9 @@ def dns_records(config: Config) -> list[DnsRecord]:
     return [DnsRecord(name, "A" if one.version == 4 else "AAAA", str(one)) for one in addresses]
 
 
-def lines_for_clients(config: Config) -> list[str]:
-    """Return the lines at the end of `up` that say how to open the shares, and which DNS records to make."""
-    return [*share_address_lines(config), *_dns_lines(dns_records(config))]
-
-
-def _dns_lines(records: list[DnsRecord]) -> list[str]:
-    if not records:
+def dns_lines(config: Config) -> list[str]:
+    """Return the lines that say which DNS records to make."""
+    if not (records := dns_records(config)):
         return []
     heading = (
         "To spread the clients over both nodes, give them this name. Make these records in your DNS:"

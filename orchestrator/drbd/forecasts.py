@@ -14,14 +14,18 @@ JOURNAL_SECONDS, CTDB_SECONDS = 2.0, 3.0
 """What GFS2 usually needs to replay a lost node's journal, and then ctdb to rebuild its databases and move addresses."""
 
 
+def repair_policies(config: Config) -> RepairPolicies:
+    """What a supervisor repairs, and what it leaves without an alarm."""
+    return RepairPolicies(config.supervise.policy, config.supervise.resources, config.supervise.layers)
+
+
 def build_forecaster(config: Config, facts: ClusterFacts) -> Forecaster:
     """Build a forecaster with the policies and timeouts of this cluster.toml."""
-    section = config.supervise
     drbd = max(seconds_to_notice_lost_peer(config, name) for name in config.resource)
     return Forecaster(
         config.build_goal(Direction.UP),
         facts,
-        RepairPolicies(section.policy, section.resources, section.layers),
+        repair_policies(config),
         config_digest(config),
         max(drbd, config.node_loss_seconds) if config.filesystem else drbd,
         _pauses_where_both_serve(config, drbd) if config.filesystem else {},

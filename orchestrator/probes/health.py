@@ -5,18 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from orchestrator.config import Config
+from orchestrator.config.digest import config_digest
+from orchestrator.drbd.forecasts import repair_policies
 from orchestrator.probes.all_probes import alarms_among
-from states.abilities.repair.plan import RepairPolicies
 from states.model.facts import ClusterFacts
-from states.model.goal import RunLedger
-from states.model.problem import Problem
+from states.model.goal import RefusalKind, RunLedger
+from states.model.problem import Problem, Severity
 from states.model.state_enums import Direction
 from states.watch.cluster_health import ClusterHealth, judge_health
 
-
-def repair_policies(config: Config) -> RepairPolicies:
-    """What a supervisor repairs, and what it leaves without an alarm."""
-    return RepairPolicies(config.supervise.policy, config.supervise.resources, config.supervise.layers)
+DANGER_EXIT_CODE = 10
 
 
 def cluster_health(
@@ -25,4 +23,12 @@ def cluster_health(
     """Judge the health of the cluster from a look and from the probes' problems. `probed`: what `ask_probes` has
     found."""
     policies, goal = repair_policies(config), config.build_goal(Direction.UP)
-    return judge_health(policies, goal, facts, ledger or RunLedger(), alarms_among(probed, config, facts))
+    alarms = alarms_among(probed, config, facts)
+    return judge_health(policies, goal, facts, ledger or RunLedger(), alarms, config_digest(config))
+
+
+def status_exit_code(facts: ClusterFacts, problems: Iterable[Problem]) -> int:
+    """Return the exit code of `status`, which is 0 only if every node answers and no problem is a danger."""
+    if not all(node.reachable for node in facts.nodes):
+        return RefusalKind.UNREACHABLE.value
+    return DANGER_EXIT_CODE if any(one.severity is Severity.CRITICAL for one in problems) else 0

@@ -19,7 +19,7 @@ from orchestrator.config.digest import config_digest
 from orchestrator.config.share_addresses import places_of_clients
 from orchestrator.drbd.forecasts import build_forecaster, losses_of_serving_nodes
 from orchestrator.node.job_record import describe_job
-from orchestrator.render.addresses import address_lines
+from orchestrator.render.addresses import address_lines, describe_move
 from orchestrator.render.next_step import next_step_lines
 from orchestrator.render.what_if import what_if_table
 from orchestrator.run.journal import Record, UnfinishedStep
@@ -34,13 +34,14 @@ from states.arbiters.quorum.messages import describe_tie_breaker_links, quorum_w
 from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import describe_awaited_event
-from states.health.advice_during_repair import leave_up_to_supervisor
 from states.health.alarms import is_lowest_faulty_layer
 from states.health.assessment import Assessment
 from states.health.data_safety import CopiesState
+from states.health.last_tests import failed_drill_problems
 from states.health.problem_kinds import KINDS_OF_STATES, UNGUARDED
 from states.health.room import FileSystemRoom, file_system_rooms
-from states.health.serving_summary import ServingState, list_names, why_unreachable
+from states.health.self_repair import self_repair_seen
+from states.health.serving_summary import ServingState, ServingSummary, list_names, why_unreachable
 from states.health.take_over_readiness import describe_deciding_device
 from states.health.unfit_disks import unfit_disk_problems
 from states.health.what_if import describe_forecasts
@@ -125,12 +126,42 @@ def print_status_and_next_step(
     *,
     why: bool = False,
     brief: bool = False,
+    only_wrong: bool = False,
     between: Iterable[str] = (),
 ) -> None:
     """Print the state of the cluster, the lines of `between`, and the next step."""
-    print_cluster_state(config, facts, stream, why=why, brief=brief)
+    if only_wrong:
+        print_what_is_wrong(config, facts, stream)
+    else:
+        print_cluster_state(config, facts, stream, why=why, brief=brief)
     stream.writelines(f"{add_current_config_flag(line)}\n" for line in between)
     print_next_step(next_step(config.build_goal(Direction.UP), facts), stream)
+
+
+def print_what_is_wrong(config: Config, facts: ClusterFacts, stream: TextIO) -> None:
+    """Print whether files are served, and then only what is not as it should be, without tables."""
+    out, goal = make_console(stream), config.build_goal(Direction.UP)
+    health = Assessment(goal, facts)
+    _print_serving(health.serving, out)
+    _print_jobs(facts, out)
+    _print_room((one for one in file_system_rooms(goal, facts) if one.room.is_low), out)
+    if moved := describe_move(config, facts):
+        print_wrapped(out, moved)
+    if health.data.copies is not CopiesState.EQUAL:
+        print_wrapped(out, health.data.summary, "bold yellow")
+    words, style = _fencing_summary_and_style(config, goal, facts)
+    if style and health.serving.nodes:
+        print_wrapped(out, words, style)
+    if (watching := supervisor_status(config, facts)).same_file is False:
+        _print_supervisor(config, watching, out)
+    _print_waiting_updates(facts, out)
+    for problem in failed_drill_problems(goal, facts):
+        _print_problem(problem, out)
+    _print_problems(config, goal, facts, out, set(), why=False)
+
+
+def _print_serving(answer: ServingSummary, out: Console) -> None:
+    print_wrapped(out, answer.summary, "bold" if answer.answer is ServingState.YES else "bold red")
 
 
 def print_next_step(advice: Advice | None, stream: TextIO) -> None:
@@ -158,7 +189,7 @@ def print_cluster_state(
     health = Assessment(goal, facts)
     answer = health.serving
     brief = brief and stack is not None and answer.answer is ServingState.YES
-    print_wrapped(out, answer.summary, "bold" if answer.answer is ServingState.YES else "bold red")
+    _print_serving(answer, out)
     _print_fences(facts, out)
     _print_jobs(facts, out)
     rooms = list(file_system_rooms(goal, facts))
@@ -263,8 +294,13 @@ def _has_wrong_layer(stack: LayerStack, facts: ClusterFacts) -> bool:
         effective_layer_fact(stack, facts, placed, node).state is not Layer.UP
         for placed in stack.layers
         for node in placed.nodes
-        if facts.node(node).reachable
+        if facts.node(node).reachable and not _is_stopped_on_purpose(facts.node(node), placed.name)
     )
+
+
+def _is_stopped_on_purpose(node: NodeFacts, layer: str) -> bool:
+    """Whether the layer is not up only because `down` has stopped its node."""
+    return node.maintenance == TAKEN_DOWN and node.layer(layer).state in (Layer.DOWN, Layer.UNKNOWN)
 
 
 def _layers_without_own_fault(goal: Goal, facts: ClusterFacts, node: NodeFacts) -> set[str]:
@@ -283,6 +319,7 @@ def _layers_without_own_fault(goal: Goal, facts: ClusterFacts, node: NodeFacts) 
         placed.name
         for placed in stack.layers
         if effective_layer_fact(stack, facts, placed, node.name).state is Layer.UP
+        or _is_stopped_on_purpose(node, placed.name)
         or (is_idle(placed) and not is_lowest_faulty_layer(goal, stack, facts, placed, node))
     } | {
         name
@@ -310,9 +347,8 @@ def _resource_status_table(config: Config, facts: ClusterFacts, *, roomy: bool) 
                 name if number == 0 else "",
                 Text(state.value, colour_of_state(state)) if number == 0 else "",
                 side.node,
-                side.role.value,
-                side.disk.value,
-                link,
+                # DRBD says nothing of a resource that is down, so its disk may well be healthy
+                *(("Down", "-", "-") if side.configured is False else (side.role.value, side.disk.value, link)),
                 "?" if side.out_of_sync is None else format_size(side.out_of_sync) + crash_overcount_note(side),
             )
         if wanted.tie_breaker:
@@ -485,7 +521,7 @@ def print_supervisor_and_next_step(
     if watching.watched is not None:
         print_wrapped(make_console(stream), watching.sentence)
     advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), found)
-    print_next_step(leave_up_to_supervisor(advice, build_forecaster(config, facts)), stream)
+    print_next_step(self_repair_seen(build_forecaster(config, facts)).next_step(advice), stream)
 
 
 def print_findings(found: tuple[Problem, ...], stream: TextIO) -> None:
@@ -567,6 +603,7 @@ JOURNAL_LINES = {
     "fence-ack": "fence-ack {node}: it has no power, says {by}",
     "reported": "report of {resource}: {place}",
     "repairing": "  repairs  {resource}: blocks of {node} that differ are saved, then overwritten",
+    "explained": "explained {topic}",
     "recount": "a person's command has ended: repairs are counted anew",
     "kept": "  kept     {resource}: blocks of {node} in {place}",
 }

@@ -289,7 +289,7 @@ class Engine:
         RefusedError."""
         if (longer := self._slow.look_longer(refused, self.facts, self._looking)) is not None:
             return longer
-        final = refused.kind not in (RefusalKind.RULE, RefusalKind.FAILED) or refused.rule == "step-failed"
+        final = refused.kind not in (RefusalKind.RULE, RefusalKind.FAILED) or refused.is_failed_step
         if final or (self._unconfirmed_refusal == refused.rule and not self._looking):
             raise RefusedError(refused)
         nodes = self.remote.config.node_names if self._unconfirmed_refusal != refused.rule else ()

@@ -58,6 +58,7 @@ KEEP_LATEST_BY_KIND = {
     "verified": ("resource", "finished"),
     "repairing": ("resource",),
     "recount": (),
+    "explained": ("topic",),
 }
 """Kinds of which later runs need the last record about each of these."""
 

@@ -22,7 +22,7 @@ from states.health.take_over_alarms import lost_node_and_successor
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RefusalKind, RunLedger, Step
 from states.model.state_enums import Role
-from states.planning.running_fence import cluster_fences_by_itself
+from states.planning.running_fence import cluster_fences_by_itself, running_fences
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.planned_reboot import nodes_in_reboot
 
@@ -141,12 +141,12 @@ async def run_repair(
 
 def _has_come_before_fence(repair: PlannedRepair, facts: ClusterFacts, error: OrchestrateError) -> bool:
     """Whether the repair was refused because of a lost node that the cluster is about to switch off."""
-    return (
-        isinstance(error, RefusedError)
-        and error.refused.rule == "unknown-is-not-down"
-        and cluster_fences_by_itself(repair.goal)
-        and lost_node_and_successor(repair.goal, facts) is not None
-    )
+    rule = error.refused.rule if isinstance(error, RefusedError) else ""
+    if rule == "unknown-is-not-down":
+        is_about_to_fence = cluster_fences_by_itself(repair.goal)
+    else:
+        is_about_to_fence = rule == "no-steps-while-frozen" and bool(running_fences(facts))
+    return is_about_to_fence and lost_node_and_successor(repair.goal, facts) is not None
 
 
 def _has_only_missed_leaving_node(repair: PlannedRepair, facts: ClusterFacts, error: OrchestrateError) -> bool:
@@ -154,7 +154,7 @@ def _has_only_missed_leaving_node(repair: PlannedRepair, facts: ClusterFacts, er
     without that node. DRBD's events can start such a repair before the news that the node is shutting down."""
     silent = {node.name for node in facts.nodes if not node.reachable}
     if not silent:
-        is_refused = isinstance(error, RefusedError) and error.refused.rule != "step-failed"
+        is_refused = isinstance(error, RefusedError) and not error.refused.is_failed_step
         return is_refused and not repair.hands_over and any(node.leaving for node in facts.nodes)
     missed = isinstance(error, RefusedError) and error.refused.kind in (RefusalKind.UNREACHABLE, RefusalKind.RULE)
     return repair.hands_over or (missed and silent <= nodes_in_reboot(facts))

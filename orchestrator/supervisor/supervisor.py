@@ -19,11 +19,12 @@ from attrs import define, field
 from orchestrator.abilities.rehearsal.read_only_disk import cover_read_only_folders
 from orchestrator.abilities.rehearsal.reserve import release_reserve_if_full
 from orchestrator.config import Config
+from orchestrator.config.digest import config_digest
 from orchestrator.config.on_node_paths import NODE_CONFIG
+from orchestrator.drbd.forecasts import repair_policies
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import is_holder_dead, is_supervisor_holder
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
-from orchestrator.probes.health import repair_policies
 from orchestrator.run.journal import Journal, Record
 from orchestrator.supervisor.listeners.protocols import (
     ListenerThatHandsOver,
@@ -254,7 +255,9 @@ class Supervisor:
         if (
             self._decision.look
             or self._lease_holder
-            or any(one.is_outage and one.key not in self.alarms for one in self._decision.alarms)
+            or any(
+                (one.is_outage or one.kind.immediate) and one.key not in self.alarms for one in self._decision.alarms
+            )
         ):
             due.append(LOOK_AGAIN_SECONDS)
         return max(0.05, min(due, default=math.inf))
@@ -549,8 +552,8 @@ def snapshot_with_alarms(config: Config, snapshot: ClusterSnapshot, ledger: RunL
     facts = facts_with_maintenance(snapshot)
     kept = frozenset(node.name for node in facts.nodes if node.maintenance)
     snapshot, policies = evolve(snapshot, facts=facts, maintenance=kept), repair_policies(config)
-    seen = soften_for_onlooker(policies, snapshot, alarms_of_look(policies, snapshot.goal, facts, ledger))
-    alarms = (*seen, *snapshot.alarms)
+    seen = alarms_of_look(policies, snapshot.goal, facts, ledger, config_digest(config))
+    alarms = (*soften_for_onlooker(policies, snapshot, seen), *snapshot.alarms)
     return evolve(snapshot, alarms=(*alarms, *alarms_of_leader(facts, alarms)))
 
 

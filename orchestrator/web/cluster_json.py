@@ -14,7 +14,7 @@ from attrs import asdict, evolve
 
 from orchestrator.config import Config
 from orchestrator.config.share_addresses import places_of_clients
-from orchestrator.drbd.forecasts import build_forecaster
+from orchestrator.drbd.forecasts import build_forecaster, repair_policies
 from orchestrator.node.job_record import describe_job
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.node.records import drill_to_json
@@ -23,7 +23,7 @@ from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, Snapsho
 from orchestrator.supervisor.observe.condition_tracker import moving_addresses
 from orchestrator.text.wrap_text import split_prose_and_commands
 from orchestrator.web.history_json import history_to_json
-from orchestrator.web.topology_json import nodes_to_json, resources_to_json
+from orchestrator.web.topology_json import nodes_to_json, resources_to_json, serving_since_to_json
 from states.abilities.history.incident_words import KIND_WORDS
 from states.abilities.history.incidents import History, IncidentKind
 from states.abilities.history.records import Condition, Served
@@ -31,7 +31,7 @@ from states.health.data_safety import CopiesState
 from states.health.outage_alarms import STATUS_ADVICE
 from states.health.problem_kinds import NOT_SERVED
 from states.health.room import file_system_rooms
-from states.health.serving_summary import ServingState
+from states.health.serving_summary import ServingState, is_out_of_sight, list_names
 from states.health.take_over_readiness import TakeOver, TakeOverReadiness, describe_deciding_device
 from states.health.worst_node_pair import diagnose_worst_node_pair
 from states.machines.addresses import recorded_move
@@ -40,8 +40,10 @@ from states.model.layer_names import machine_label
 from states.model.problem import Problem, Severity, worst_first
 from states.rules.jobs import seen_jobs
 from states.watch.cluster_condition import condition_of
+from states.watch.cluster_health import lacks_promised_take_over
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.outage_outlook import outage_outlook
+from states.watch.planned_reboot import nodes_in_reboot
 from states.watch.state_colours import health_colour_of_state
 
 Document = dict[str, Any]
@@ -75,21 +77,27 @@ def command_needs_lease(command: str) -> bool:
     return program == "orchestrate" and rest.partition(" ")[0] in LEASE_COMMANDS and "--plan" not in rest
 
 
-def urgency_level(snapshot: ClusterSnapshot) -> str:
-    """Whether somebody has to come: "now", "soon", "busy" (it moves by itself), "rest" (it was stopped on purpose), or
-    "well"."""
+def urgency_level(shown: PublishedSnapshot) -> str:
+    """Whether somebody has to come: "now", "soon", "busy" (it moves by itself), "maintenance" (it serves, and nothing
+    is repaired), "rest" (it was stopped on purpose), or "well". Only a cluster that the plugin calls OK is well."""
+    snapshot = shown.snapshot
     worst = max(snapshot.alarms, key=lambda one: one.severity.rank, default=None)
     if worst is not None:
         return URGENCY_BY_SEVERITY[worst.severity]
     data = snapshot.health.data.copies
-    if who_is_changing_cluster(snapshot) == "repair" or data is CopiesState.COPYING:
+    if who_is_changing_cluster(snapshot) == "repair" or data is CopiesState.COPYING or nodes_in_reboot(snapshot.facts):
         return "busy"
     if data is not CopiesState.EQUAL and not snapshot.maintenance:
         return "now" if data is CopiesState.DIFFER else "soon"
     wanted = any(one.primaries for one in snapshot.goal.resources)
-    if not wanted or snapshot.health.serving.answer is ServingState.YES:
-        return "well"
-    return "rest" if snapshot.maintenance else "busy"  # an alarm comes as soon as it is certain
+    if wanted and snapshot.health.serving.answer is not ServingState.YES:
+        return "rest" if snapshot.maintenance else "busy"  # an alarm comes as soon as it is certain
+    if snapshot.maintenance:
+        return "maintenance"
+    readiness = shown.readiness() if snapshot.goal.on_nodes else None
+    if readiness is not None and lacks_promised_take_over(repair_policies(shown.config), snapshot.goal, readiness):
+        return "busy" if readiness.pending else "soon"
+    return "well"
 
 
 def unwatched_cluster_status(board: SnapshotBoard, name: str) -> tuple[str, str, str]:
@@ -112,9 +120,11 @@ def cluster_list_row(
     percent = min((int(one.percent) for _, one in snapshot.progress), default=None)
     words = _served_words(shown) if worst is None or worst.severity is Severity.NOTICE else worst.what
     words = next((one.what for one in snapshot.alarms if one.is_outage), words)
+    if snapshot.maintenance:
+        words = f"In maintenance: {list_names(sorted(snapshot.maintenance))}. {words}"
     return {
         "name": name,
-        "need": urgency_level(snapshot),
+        "need": urgency_level(shown),
         "served": files.answer.value,
         "copies": data.copies.value,
         "words": words,
@@ -141,6 +151,8 @@ def trouble_kind(shown: PublishedSnapshot) -> IncidentKind | None:
     snapshot, condition = shown.snapshot, _condition(shown)
     served, copies = condition.served, condition.copies
     alarmed = any(one.kind is NOT_SERVED for one in snapshot.alarms)
+    if is_out_of_sight(snapshot.facts) and not alarmed:
+        return IncidentKind.UNKNOWN
     if served not in (Served.YES, Served.UNKNOWN):
         wanted = snapshot.maintenance or who_is_changing_cluster(snapshot) == "command"
         return IncidentKind.PLANNED if wanted and not alarmed and served is not Served.LOST else IncidentKind.OUTAGE
@@ -219,7 +231,7 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
     cluster."""
     snapshot = shown.snapshot
     files, data = snapshot.health.serving, snapshot.health.data
-    since = [shown.times.serving[node] for node in files.nodes if node in shown.times.serving]
+    longest = min(shown.times.serving, key=shown.times.serving.__getitem__, default="")
     outlook = None
     if trouble_kind(shown) is IncidentKind.OUTAGE:
         forecaster = evolve(build_forecaster(shown.config, snapshot.facts), digest=None)
@@ -237,15 +249,14 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
         else None,
         "places": places_of_clients(shown.config),
         "device": describe_deciding_device(snapshot.goal, snapshot.facts),
-        "need": urgency_level(snapshot),
+        "need": urgency_level(shown),
         "served": files.answer.value,
         "served_words": _served_words(shown),
-        "served_since": min(since, default=None),
-        "began": shown.times.began,
+        "served_since": serving_since_to_json(shown, longest),
         "copies": data.copies.value,
         "copies_words": data.summary,
         "room": [
-            {"name": one.name, "words": one.summary, "low": one.room.is_low}
+            {"name": one.name, "words": one.summary, "low": one.room.is_low, "at": shown.times.looked.get(one.node)}
             for one in file_system_rooms(snapshot.goal, snapshot.facts)
         ],
         "doing": snapshot.doing or describe_jobs(snapshot.facts).removesuffix("."),

@@ -29,6 +29,10 @@ HEARTBEAT_SECONDS = 4.0
 """Seconds after which the time is sent although nothing has changed: a page that hears nothing says so."""
 ROWS_PER_CHECKPOINT = 20
 """Rows that are made before others get their turn."""
+LOGGED_OUT_EVENT = b"event: logged-out\ndata: null\n\n"
+"""The password has changed."""
+PAUSE_EVENT = b"retry: 2000\nevent: pause\ndata: null\n\n"
+"""The stream ends on purpose, and the browser is to connect again after so many milliseconds."""
 
 
 class ClusterRowCache:
@@ -112,10 +116,10 @@ class ClusterChangeTracker:
 
 
 async def stream_page_events(
-    rows: ClusterRowCache, clock: Callable[[], WallAndMonotonicTime], wanted: str, *, has_login: bool = False
+    rows: ClusterRowCache, clock: Callable[[], WallAndMonotonicTime], wanted: str, *, has_login: bool, stays: bool
 ) -> AsyncGenerator[bytes]:
     """Yield the server-sent events for one page: everything at first, then each change. `wanted`: the cluster that is
-    looked at; "" for the only one there is."""
+    looked at; "" for the only one there is. Unless it `stays`, the stream ends when everything was sent once."""
     board, sent, view = rows.board, dict[str, str](), ClusterChangeTracker(has_login=has_login)
     yield b"retry: 1000\n\n"
     board.open_pages += 1
@@ -139,6 +143,9 @@ async def stream_page_events(
             if news:
                 yield format_server_sent_event("cluster", news)
             yield format_server_sent_event("now", compact_json(round(now.wall, 3)))
+            if not stays:
+                yield PAUSE_EVENT
+                return
             await anyio.sleep(MIN_EVENT_GAP_SECONDS)
             with anyio.move_on_after(HEARTBEAT_SECONDS):
                 await board.wait_for_change(seen)

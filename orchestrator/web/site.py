@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import AsyncGenerator, Callable
+from contextlib import aclosing
 from functools import cache, partial
+from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING
 from urllib.parse import parse_qs
@@ -34,6 +36,8 @@ HEADERS = (
     (b"Referrer-Policy", b"no-referrer"),
     (b"Cross-Origin-Resource-Policy", b"same-origin"),
 )
+MOST_STREAMS_OF_ONE_CLIENT = 4
+"""A browser opens only six connections to one server, for all of its tabs. So further pages ask again and again."""
 
 
 class StatusWebSite:
@@ -52,6 +56,7 @@ class StatusWebSite:
         self._own = own
         self._doorman = doorman
         self._rows: ClusterRowCache | None = None
+        self._streams: list[str] = []  # the client of each open stream
 
     async def answer(self, request: HttpRequest) -> HttpResponse | EventStreamResponse | None:
         """See RequestHandler."""
@@ -62,22 +67,38 @@ class StatusWebSite:
         if refused is not None:
             return refused
         if name == "events":
-            from orchestrator.web.event_stream import ClusterRowCache, stream_page_events
-            from orchestrator.web.split_brain_json import WallAndMonotonicTime
-
-            def read_both_clocks() -> WallAndMonotonicTime:
-                return WallAndMonotonicTime(self._clock(), self._own())
-
-            self._rows = self._rows or ClusterRowCache(self._board)
-            cluster = parse_qs(request.query).get("cluster", [""])[0]
-            has_login = self._doorman.token is not None
-            events = partial(stream_page_events, self._rows, read_both_clocks, cluster, has_login=has_login)
-            return EventStreamResponse(events, HEADERS)
+            return EventStreamResponse(partial(self._events, request), HEADERS)
         if name == "machines.json":
             from orchestrator.web.state_diagram_layout import state_diagrams_json
 
             return HttpResponse(200, state_diagrams_json(), b"application/json", HEADERS)
         return HttpResponse(200, (FILES / name).read_bytes(), KINDS[Path(name).suffix], HEADERS)
+
+    async def _events(self, request: HttpRequest) -> AsyncGenerator[bytes]:
+        """Yield the events of one page, for as long as its request would still be accepted."""
+        from orchestrator.web.event_stream import LOGGED_OUT_EVENT, ClusterRowCache, stream_page_events
+        from orchestrator.web.split_brain_json import WallAndMonotonicTime
+
+        self._rows = self._rows or ClusterRowCache(self._board)
+        stays = self._streams.count(request.client) < MOST_STREAMS_OF_ONE_CLIENT
+        stream = stream_page_events(
+            self._rows,
+            lambda: WallAndMonotonicTime(self._clock(), self._own()),
+            parse_qs(request.query).get("cluster", [""])[0],
+            has_login=self._doorman.token is not None,
+            stays=stays,
+        )
+        self._streams.append(request.client)
+        try:
+            async with aclosing(stream):
+                async for event in stream:
+                    if (denial := self._doorman.denial_for_request(request)) is not None:
+                        if denial.status == HTTPStatus.UNAUTHORIZED:
+                            yield LOGGED_OUT_EVENT
+                        return
+                    yield event
+        finally:
+            self._streams.remove(request.client)
 
 
 @cache

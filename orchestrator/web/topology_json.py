@@ -34,7 +34,7 @@ NO_LINK = {ConnectionState.MISSING: "not connected", ConnectionState.UNKNOWN: "n
 
 def _state_machine_to_json(snapshot: ClusterSnapshot, name: str, state: Enum) -> Document:
     """Return a state machine as JSON, for an element of the page that can be clicked on. `since` is None if the machine
-    was in this state when the watch began."""
+    was in this state when it came into sight."""
     state = snapshot.state_of_machine(name) or state
     return {
         "machine": name,
@@ -53,6 +53,12 @@ def nodes_to_json(shown: PublishedSnapshot, ready: tuple[str, ...] = ()) -> list
     config, facts = shown.config, shown.snapshot.facts
     names = (*config.storage_nodes, *config.quorum_only_nodes)
     return [_node_to_json(shown, facts.node(name)) | {"ready": name in ready} for name in names]
+
+
+def serving_since_to_json(shown: PublishedSnapshot, node: str) -> Document | None:
+    """Since when a node serves; None if it does not. `or_earlier`: the beginning was not seen."""
+    at = shown.times.serving.get(node)
+    return None if at is None else {"at": at, "or_earlier": node in shown.times.found_serving}
 
 
 def _node_to_json(shown: PublishedSnapshot, node: NodeFacts) -> Document:
@@ -79,7 +85,8 @@ def _node_to_json(shown: PublishedSnapshot, node: NodeFacts) -> Document:
         or (shares_and_exports_of_node(config, node.name) if node.name in serving.obstacles else []),
         **({"addresses": list(node.layer(ADDRESSES_LAYER).held)} if config.samba.addresses and node.reachable else {}),
         "serving": node.name in serving.nodes and all(one.runs for one in here),
-        "serving_since": shown.times.serving.get(node.name),
+        "serving_since": serving_since_to_json(shown, node.name),
+        "booted": shown.times.booted.get(node.name),
         "layers": [_layer_to_json(snapshot, node, name) for name in snapshot.expected_layer_names(node.name)]
         if node.reachable
         else [],

@@ -44,7 +44,7 @@ from states.health.problem_kinds import (
     WARNING,
 )
 from states.health.room import full_file_system_alarms
-from states.health.serving_summary import ServingSummary
+from states.health.serving_summary import ServingSummary, is_out_of_sight
 from states.health.unserved import address_alarms
 from states.machines.layer_state import can_side_serve_layer, effective_layer_fact, stack_with_services_placed
 from states.machines.resource import UNCERTAIN_STATES, classify_pair, worst_pair
@@ -62,7 +62,7 @@ from states.model.quorum import (
     is_primary_without_quorum,
     tie_breaker_is_primary,
 )
-from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command, reword_advice_for_status
 from states.model.resource_on_node import ResourceOnNode
 from states.model.service_checks import PartlyServingLayer, failed_check_advice
 from states.model.state_enums import ConnectionState, DiskState, Layer, Resource, Role
@@ -139,7 +139,17 @@ def cluster_alarms(
     alarms = tuple({one.key: one for one in found}.values())
     if (wait := advice_while_fence_runs(goal, facts)) is not None:
         alarms = tuple(evolve(one, advice=wait) if one.is_outage or one.kind.take_over_ends else one for one in alarms)
-    return _add_next_step_advice(alarms, run)
+    return _with_one_advice_for_lost_node(_add_next_step_advice(alarms, run), run)
+
+
+def _with_one_advice_for_lost_node(alarms: tuple[Problem, ...], run: RunState) -> tuple[Problem, ...]:
+    """Give a resource that only lacks a lost node the advice of that node's own alarm."""
+    of_node = {one.about: one.advice for one in alarms if one.kind in (NODE_OFF, NODE_UNREACHABLE)}
+    of_resource = {one.name: of_node[name] for one in run.goal.resources for name in one.nodes if name in of_node}
+    usual = reword_advice_for_status(RESOURCE_WAY_OUT[S.DEGRADED][1])
+    return tuple(
+        evolve(one, advice=of_resource.get(one.about, one.advice)) if one.advice == usual else one for one in alarms
+    )
 
 
 def _add_next_step_advice(alarms: tuple[Problem, ...], run: RunState) -> tuple[Problem, ...]:
@@ -148,7 +158,9 @@ def _add_next_step_advice(alarms: tuple[Problem, ...], run: RunState) -> tuple[P
 
     def needs_advice(alarm: Problem) -> bool:
         lost = alarm.kind is NODE_UNREACHABLE and alarm.severity is CRITICAL and alarm.about in storage
-        return lost or (alarm.advice == STATUS_ADVICE and alarm.severity is not NOTICE)
+        return (lost and not is_out_of_sight(run.facts)) or (
+            alarm.advice == STATUS_ADVICE and alarm.severity is not NOTICE
+        )
 
     known = all(node.fresh for node in run.facts.nodes if node.reachable)
     plain = evolve(run.goal, fences=False)  # as for `status`: the step is one that a person takes
@@ -217,6 +229,16 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
             f"{name} {facts.describe_silence(name)}, and {goes_on} without it",
             why,
             Advice(first=task_for_silent_node(facts, name)),
+        )
+    elif is_out_of_sight(facts):
+        way = f"check the network from this machine to {name}. If that works, switch {name} on"
+        yield Problem(
+            NODE_UNREACHABLE,
+            name,
+            f"{name} {facts.describe_silence(name)}, and no other node answers, so it is not known whether clients are served",
+            node.why,
+            Advice(first=ManualTask(ManualTaskKind.MAKE_REACHABLE, way, name)),
+            CRITICAL,
         )
     else:
         yield Problem(
@@ -299,9 +321,6 @@ def _resource_alarms(
         remedy = Advice("to make the first copy", UP)  # which asks for a decision only if a disk has data
     elif state is S.DEGRADED and remedy == RESOURCE_WAY_OUT[state][1] and not pair.has_unobserved_side:
         remedy = STATUS_ADVICE  # both nodes answer, so there is none to switch on
-    elif state is S.DEGRADED and remedy == RESOURCE_WAY_OUT[state][1]:
-        off = (name for name in wanted.nodes if name in facts.nodes_known_off)
-        remedy = next((_advise_switching_on(goal, name) for name in off), remedy)  # as that node's own alarm says
     failing = [
         side.node
         for side in pair.sides

@@ -15,7 +15,7 @@ from states.abilities.rehearsal.problems import rehearsal_problems
 from states.abilities.repair.plan import RepairPolicies
 from states.health.alarms import cluster_alarms
 from states.health.data_safety import DataSafety, cluster_data_safety
-from states.health.last_tests import LastTests, last_tests
+from states.health.last_tests import LastTests, failed_drill_problems, last_tests
 from states.health.serving_summary import ServingSummary, summarize_serving
 from states.health.take_over_readiness import TakeOverReadiness, take_over_readiness
 from states.health.unfit_disks import unfit_disk_problems
@@ -67,6 +67,7 @@ class Assessment:
             # logins to the peer and to its power switch fail with that network
             *(evolve(one, advice=cut_off or one.advice) for one in rehearsal_problems(self.facts, self.excused)),
             *self.goal.arbiter.alarms(self.facts, self.excused),
+            *failed_drill_problems(self.goal, self.facts),
         )
 
     def take_over(self, policies: RepairPolicies | None) -> TakeOverReadiness | None:

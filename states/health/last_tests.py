@@ -6,9 +6,13 @@ from attrs import frozen
 
 from states.abilities.drill.last import last_drill
 from states.abilities.verify.record import last_verifies
-from states.model.drill_record import DrillRecord
+from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
+
+DRILL_FAILED = ProblemKind("drill-failed", Severity.WARNING)
 
 
 @frozen
@@ -27,6 +31,18 @@ def last_tests(goal: Goal, facts: ClusterFacts) -> LastTests:
     verifies = [kept[one.name] for one in goal.resources if one.name in kept]
     oldest = min((one.at for one in verifies), default=None) if len(verifies) == len(goal.resources) else None
     return LastTests(last_drill(facts), oldest, tuple(last_successes(facts).items()))
+
+
+def failed_drill_problems(goal: Goal, facts: ClusterFacts) -> tuple[Problem, ...]:
+    """Return the problem that the last drill has failed, if the pair is still meant to take over by itself."""
+    drill = last_drill(facts)
+    if drill is None or drill.result is not DrillResult.FAILED or not goal.arbiter.is_automatic:
+        return ()
+    task = ManualTask(ManualTaskKind.REPAIR_NODE, "find the cause with `orchestrate history`, and repair it")
+    advice = Advice("to try again", orchestrate_command("drill"), first=task)
+    return (
+        Problem(DRILL_FAILED, "drill", "the last drill has failed, so a take-over may fail, too", drill.why, advice),
+    )
 
 
 def last_successes(facts: ClusterFacts) -> dict[str, int]:

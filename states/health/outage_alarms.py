@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from states.health.problem_kinds import NOT_SERVED
 from states.health.service_status import ServiceStatus
-from states.health.serving_summary import ServingState, ServingSummary
+from states.health.serving_summary import ServingState, ServingSummary, is_out_of_sight
 from states.machines.layer_state import node_to_run_service
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal
@@ -63,7 +63,8 @@ def _describe_service_outage(
         )
     if service.runs is False:
         return not_served, service.why
-    if node.reachable or evidence_node_is_running(facts, node.name) or facts.is_only_slow(node.name):
+    runs = node.reachable or evidence_node_is_running(facts, node.name) or facts.is_only_slow(node.name)
+    if runs or is_out_of_sight(facts):
         return "", ""
     if node.inconclusive:
         return f"it is not known whether clients of {service.name} are served", service.why

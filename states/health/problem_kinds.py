@@ -24,7 +24,8 @@ NO_SUPERVISOR = ProblemKind("no-supervisor", WARNING, reboot_explains=Scope.NODE
 NO_GUARD = ProblemKind("no-guard", WARNING, reboot_explains=Scope.NODE)
 
 SPLIT_BRAIN = ProblemKind("split-brain", CRITICAL, immediate=True, in_maintenance=True)
-DIVERGED = ProblemKind("diverged", CRITICAL, immediate=True, in_maintenance=True)
+DIVERGED = ProblemKind("diverged", CRITICAL, immediate=True, must_last_seconds=2.0, in_maintenance=True)
+"""Two Primaries that part look so until the events of both have arrived."""
 UNRELATED = ProblemKind("unrelated", CRITICAL, immediate=True, in_maintenance=True)
 SUSPECT = ProblemKind("suspect", CRITICAL, immediate=True, in_maintenance=True)
 FROZEN = ProblemKind("frozen", CRITICAL, immediate=True, take_over_ends=True, implied_in_history=True)

@@ -190,6 +190,11 @@ def _answer_and_sentences(
     return ServingState.YES, [f"{words.yes.format(list_names(nodes))}{but}.", *later]
 
 
+def is_out_of_sight(facts: ClusterFacts) -> bool:
+    """Whether no node can be reached. The fault may then be on the way to the nodes, while they serve their clients."""
+    return not any(node.reachable for node in facts.nodes)
+
+
 def why_unreachable(node: NodeFacts) -> str:
     """Return why a node is unreachable, as words that follow "NODE cannot be reached". Prefixes that would repeat those
     words are removed."""

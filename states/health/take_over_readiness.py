@@ -31,11 +31,13 @@ class TakeOver(Enum):
 
 @frozen
 class TakeOverReadiness:
-    """Whether a take-over would work now. `ready`: nodes that serve nothing now, and could."""
+    """Whether a take-over would work now. `ready`: nodes that serve nothing now, and could. `pending`: only a rehearsal
+    that has not ended stands in the way."""
 
     answer: TakeOver
     summary: str
     ready: tuple[str, ...] = ()
+    pending: bool = False
 
 
 def take_over_readiness(goal: Goal, facts: ClusterFacts, policies: RepairPolicies | None) -> TakeOverReadiness | None:
@@ -68,7 +70,8 @@ def take_over_readiness(goal: Goal, facts: ClusterFacts, policies: RepairPolicie
     doubts = (why_settings_differ(facts), *(doubt_about_take_over(facts.node(name)) for name, _ in spares))
     if doubt := next(filter(None, doubts), ""):
         pending = not why_settings_differ(facts) and all(is_still_checking(facts.node(name)) for name, _ in spares)
-        return TakeOverReadiness(TakeOver.NOT_READY, f"{doubt}." if pending else f"A take-over may fail: {doubt}.")
+        words = f"{doubt}." if pending else f"A take-over may fail: {doubt}."
+        return TakeOverReadiness(TakeOver.NOT_READY, words, pending=pending)
     one_spare = len(servers) == len(ready) == 1
     words = f"If {min(servers)} is lost, {ready[0]}" if one_spare else "If a node is lost, the other one"
     condition = _what_take_over_waits_for(goal, facts, policies, servers)
@@ -131,7 +134,8 @@ def _readiness_when_both_serve(goal: Goal, facts: ClusterFacts) -> TakeOverReadi
         return TakeOverReadiness(answer, goal.arbiter.words.both_serve)
     forecaster = Forecaster(goal, facts, RepairPolicies(), None, 0.0)
     if withdrawn := [one for one in map(forecaster.node_dies, forecaster.serving_nodes) if one.needs_person]:
-        return TakeOverReadiness(TakeOver.NOT_READY, describe_forecasts(withdrawn))
+        pending = all(one.pending for one in withdrawn)
+        return TakeOverReadiness(TakeOver.NOT_READY, describe_forecasts(withdrawn), pending=pending)
     return TakeOverReadiness(TakeOver.AUTOMATIC, goal.arbiter.words.both_serve)
 
 

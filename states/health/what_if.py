@@ -17,7 +17,7 @@ from states.abilities.rehearsal.problems import (
     is_still_checking,
 )
 from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import FLAPPING, RepairPolicies, decide_repair
+from states.abilities.repair.plan import FLAPPING, RepairPolicies, SupervisorDecision, decide_repair
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import join_with_and
 from states.health.failing_disks import has_failing_disk
@@ -30,7 +30,7 @@ from states.model.connection_log import ConnectionLog
 from states.model.drill_record import DrillResult
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
-from states.model.goal import Goal, RunLedger
+from states.model.goal import Goal, RefusalKind, RunLedger
 from states.model.per_volume_facts import map_volumes
 from states.model.profiles import NO_STACK
 from states.model.resource_on_node import ResourceOnNode
@@ -114,7 +114,7 @@ class Forecaster:
         if self.goal.stack is None or len(pair) != 2 or not all(self.facts.node(name).reachable for name in pair):
             return ()
         twice = any(one.also for one in service_statuses(self.goal, self.facts))
-        return () if twice else self._nodes_that_serve(self.facts)
+        return () if twice else self.nodes_that_serve(self.facts)
 
     def all_faults(self) -> Iterator[Forecast]:
         """Yield a forecast for each fault that applies to this pair; nothing if no node serves."""
@@ -185,15 +185,22 @@ class Forecaster:
         """Whether a supervisor with this cluster.toml runs."""
         return self._is_supervised_without("")
 
+    @property
+    def repairs_everything(self) -> bool:
+        """Whether no policy keeps a supervisor from a repair."""
+        return self.policies == RepairPolicies()
+
+    def supervisors_decision(self) -> SupervisorDecision:
+        """What a supervisor would decide with the facts as they are."""
+        return decide_repair(self.policies, self.goal, self.facts, RunLedger(), RepairHistory(), 0.0, "", ())
+
     def is_repair_due(self) -> bool:
         """Whether a supervisor runs, has not given up a repair, and would begin one with the facts as they are."""
         leaders = filter(None, (node.watcher for node in self.facts.nodes if node.reachable))
-        if any(alarm.code == FLAPPING.code for one in leaders for alarm in one.alarms):
+        if any(alarm.code == FLAPPING.code for one in leaders for alarm in one.alarms) or not self.is_supervised:
             return False
-        verdict = decide_repair(self.policies, self.goal, self.facts, RunLedger(), RepairHistory(), 0.0, "", ())
-        if verdict.repair is None or not self.is_supervised:
-            return False
-        return build_plan(verdict.repair.goal, self.facts).refused is None
+        repair = self.supervisors_decision().repair
+        return repair is not None and build_plan(repair.goal, self.facts).refused is None
 
     def end_of_outage(self) -> Forecast:
         """Forecast how the supervisor ends the present outage, if nothing else fails."""
@@ -268,11 +275,11 @@ class Forecaster:
         note: str = "",
     ) -> Forecast:
         """Let the supervisor decide, if one is left, and its repair run."""
-        if serving := self._nodes_that_serve(facts):
+        if serving := self.nodes_that_serve(facts):
             return Forecast(fault, serving, seconds, note)
         verdict = decide_repair(self.policies, self.goal, facts, RunLedger(), RepairHistory(), 0.0, "", failing)
         plan = None if verdict.repair is None else build_plan(verdict.repair.goal, facts)
-        serving = () if plan is None else self._nodes_that_serve(plan.after)
+        serving = () if plan is None else self.nodes_that_serve(plan.after)
         steps = [item.step for item in (plan.items if plan is not None else ()) if item.step is not None]
         arbiter, askers = self.goal.arbiter, [facts.node(step.node) for step in steps if step.kind.excludes_peer]
         if not serving or not all(map(arbiter.would_grant, askers)):
@@ -303,19 +310,24 @@ class Forecaster:
             return silent
         unasked = evolve(self.goal, unasked=True, degraded=True, fences=fences)
         refused = build_plan(unasked, facts).refused
+        if lost and self.facts.node(survivor := self._peer_of(lost)).maintenance:
+            return f"{survivor} is in maintenance, or was taken down"
+        if lost and refused is not None and refused.kind is RefusalKind.UNREACHABLE:  # its words are about the present
+            return f"{survivor} would wait until it is known that {lost} is off"
         return refused.evidence if refused is not None else "the supervisor is not allowed to repair that"
 
     def _has_unfinished_copy(self, name: str) -> bool:
         return any(side.disk is DiskState.INCONSISTENT for _, side in self.facts.node(name).sides)
 
-    def _nodes_that_serve(self, facts: ClusterFacts) -> tuple[str, ...]:
+    def nodes_that_serve(self, facts: ClusterFacts) -> tuple[str, ...]:
+        """The nodes that serve with these facts; none unless all files are served."""
         summary = summarize_serving(evolve(self.goal, degraded=True), facts)
         nodes = summary.nodes or tuple(dict.fromkeys(one.node for one in service_statuses(self.goal, facts)))
         return nodes if summary.is_running else ()
 
     def _is_supervised_without(self, lost: str) -> bool:
         leads = (self.digest is None and not self.goal.on_nodes) or any(
-            (self.digest is None or one.digest in ("", self.digest)) and one.host != lost
+            (self.digest is None or one.digest in ("", self.digest)) and (not lost or one.host != lost)
             for one in leaders_seen(self.facts)
         )
         return leads or any(

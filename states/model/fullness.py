@@ -6,6 +6,8 @@ from attrs import field, frozen
 
 NEARLY_FULL_PERCENT, FULL_PERCENT = 90, 100
 """Neither is a reason to move, because the other node has the same file system."""
+ROOM_STEP_PERCENT = 5
+"""A supervisor reads the room again whenever it passes a multiple of this. Both limits above have to be multiples."""
 RELIEVED_PERCENT = 88
 """Below which a supervisor clears its warning. Temporary files would otherwise raise and clear it all day."""
 UNUSABLE_ON_GFS2_KIB = 4096

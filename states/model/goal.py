@@ -423,7 +423,14 @@ class Refused:
         """The advice in words."""
         return str(self.advice)
 
+    @property
+    def is_failed_step(self) -> bool:
+        """Whether the step was tried and has failed, so that no rule has refused it."""
+        return self.rule == "step-failed"
+
     def __str__(self) -> str:
+        if self.is_failed_step:
+            return f"could not {self.what}: {self.evidence}; {self.remedy}"
         return f"refused: {self.what}: {self.evidence} (rule {self.rule}); {self.remedy}"
 
 

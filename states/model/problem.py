@@ -67,8 +67,6 @@ class ProblemKind:
     """Its evidence can name people or files, so the page shows that only after a login."""
     evidence_is_a_tally: bool = False
     """Its evidence keeps growing for the same cause, so a change of that alone is worth no further alert."""
-    fails_status: bool = False
-    """Clients cannot work until a person has decided, so `status` does not end with 0."""
 
 
 @frozen

@@ -97,7 +97,7 @@ MODERN: tuple[LayerSpec, ...] = (
     LayerSpec("active",    ("lockspace", "lv"), "activate the logical volume, shared", "both nodes use it", "deactivate the logical volume", volume=True, data=True),
     LayerSpec("gfs2",      ("active",), "make the GFS2 file system", "the volume is blank", volume=True, data=True, once=True, deadline=300.0, works_on_disk=True),
     LayerSpec("mount",     ("active", "gfs2"), "mount the file system", "it is to be served", "unmount the file system", volume=True, data=True, deadline=240.0, works_on_disk=True),
-    LayerSpec("extended",  ("active", "disks"), "make the logical volume larger, on this node too", "cluster.toml wants it larger", volume=True, data=True, copied=True, grows=True),
+    LayerSpec("extended",  ("active", "disks"), "enlarge the logical volume", "cluster.toml wants it larger", volume=True, data=True, copied=True, grows=True),
     LayerSpec("grown",     ("mount", "extended"), "grow the file system", "its volume has room that it does not use", volume=True, data=True, joint=True, grows=True, deadline=300.0, works_on_disk=True),
 )
 # fmt: on

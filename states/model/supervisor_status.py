@@ -30,6 +30,11 @@ class SupervisorIdentity:
         """The machine that it runs on."""
         return self.where.rpartition("@")[2]
 
+    @property
+    def pid(self) -> str:
+        """The number of its process there."""
+        return self.holder.partition(":")[2].partition(":")[0]
+
 
 @frozen
 class SupervisorStatus:

@@ -21,14 +21,19 @@ def may_fence_back(victim: NodeFacts) -> bool:
     return victim.reachable and any(side.suspended for _, side in victim.sides)
 
 
-def advice_while_fence_runs(goal: Goal, facts: ClusterFacts) -> Advice | None:
-    """Return the advice to wait if a node is switching another one off, and its agent has not failed; else None."""
-    running = {
+def running_fences(facts: ClusterFacts) -> dict[str, str]:
+    """Return the victim of each node whose fence has neither failed nor become overdue."""
+    return {
         node.name: one.victim
         for node in facts.nodes
         for one in node.fencing
         if node.reachable and not one.said and node.uptime - one.since < FENCE_SECONDS
     }
+
+
+def advice_while_fence_runs(goal: Goal, facts: ClusterFacts) -> Advice | None:
+    """Return the advice to wait if a node is switching another one off, and its agent has not failed; else None."""
+    running = running_fences(facts)
     if not running or not cluster_fences_by_itself(goal):
         return None
     (by, victim), *further = running.items()

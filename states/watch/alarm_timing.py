@@ -3,27 +3,35 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from enum import Enum
 
-from attrs import Factory, define, frozen
+from attrs import Factory, define, evolve, frozen
 
-from states.abilities.repair.plan import REPAIR, RepairPolicies, SupervisorDecision
+from states.abilities.repair.plan import FLAPPING, REPAIR, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
-from states.health.problem_kinds import FROZEN, LAYER_DOWN, NODE_SLOW, NOT_SERVED, SUSPECT, UNSEEN
+from states.health.data_safety import CopiesState
+from states.health.problem_kinds import FROZEN, LAYER_DOWN, NODE_SLOW, NODE_UNREACHABLE, NOT_SERVED, SUSPECT, UNSEEN
 from states.health.room import is_still_nearly_full
+from states.health.self_repair import SelfRepair, has_node_just_returned
 from states.health.take_over_alarms import (
+    WAIT_FOR_ARBITER,
+    may_arbiter_end_freeze,
     soften_alarms_during_take_over,
     take_over_to_promise,
+    wait_for_take_over,
 )
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import current_uuids_differ
-from states.model.facts import ClusterFacts
+from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger
 from states.model.job import ROLLING_KINDS
 from states.model.problem import Problem
-from states.model.state_enums import Node, Role
+from states.model.remedy import ManualTask
+from states.model.state_enums import Node, Resource, Role
 from states.planning.late_disk import may_disk_be_late
 from states.planning.running_fence import cluster_fences_by_itself
 from states.rules.jobs import seen_job
+from states.rules.node_reachability import evidence_node_is_running
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.planned_reboot import (
     SETTLE_SECONDS,
@@ -41,10 +49,15 @@ work, or a node that reboots hands over."""
 SLOW_NODE_SECONDS = 180.0
 """For which a node that runs does not answer before that is an alarm. A backup can keep a small node silent for more
 than a minute, and all that a person could do then is wait."""
+RECONNECT_SECONDS = 20.0
+"""For which a node that runs cannot be reached before that is an alarm. After a boot, DRBD can connect before SSH is
+tried again."""
 GROWING_SECONDS = 20.0
 """For which marked blocks are taken for those of a `drbdadm resize`, whose resync is about to start."""
 TAKE_OVER_SECONDS = 60.0
 """After which a take-over that is still not finished needs a person."""
+BETWEEN_REPAIRS_SECONDS = 30.0
+"""For which a supervisor may wait between two repairs, such as for a connection, and still counts as at work."""
 
 
 @define(eq=False)
@@ -105,6 +118,8 @@ class AlarmTimer:
     policies: RepairPolicies
     _first_seen: dict[tuple[str, str], float] = Factory(dict)
     _take_over_deadline: float | None = None
+    _repair: SelfRepair = Factory(SelfRepair)
+    _repair_seen_at: float = 0.0
 
     def standing_alarms(
         self,
@@ -159,6 +174,8 @@ class AlarmTimer:
             return age >= alarm.kind.must_last_seconds
         if _is_about_late_disk(facts, alarm):
             return age > MAX_ALARM_HOLD_SECONDS
+        if alarm.kind is NODE_UNREACHABLE and evidence_node_is_running(facts, alarm.about):
+            return age >= RECONNECT_SECONDS
         if alarm.kind is NODE_SLOW:
             return age >= SLOW_NODE_SECONDS
         suspect = moment.health.goal.resources.find(alarm.about) if alarm.kind is SUSPECT else None
@@ -167,40 +184,78 @@ class AlarmTimer:
         return not moment.unsettled or alarm.kind.immediate or age > MAX_ALARM_HOLD_SECONDS
 
     def _softened(self, moment: Moment, alarms: tuple[Problem, ...]) -> tuple[Problem, ...]:
-        """Soften the alarms while a lost node is being replaced automatically. Once the take-over stops or is overdue,
-        a person is needed, and the alarms stay unchanged."""
-        goal, facts, decision = moment.health.goal, moment.health.facts, moment.decision
-        if (nodes := take_over_to_promise(goal, facts)) is None:
+        """Soften the alarms while the pair repairs itself."""
+        return evolve(self._repair_under_way(moment), take_over=self._take_over_under_way(moment)).soften(alarms)
+
+    def _repair_under_way(self, moment: Moment) -> SelfRepair:
+        """Return what the last repair takes care of, unless it has failed or has ended a while ago."""
+        decision = moment.decision
+        if any(one.kind is REPAIR_FAILED for one in decision.alarms):
+            self._repair = SelfRepair()
+        elif decision.repair is not None:
+            self._repair, self._repair_seen_at = (
+                SelfRepair.by_supervisor(decision.repair.goal, decision.refused),
+                moment.now,
+            )
+        elif moment.now > self._repair_seen_at + BETWEEN_REPAIRS_SECONDS:
+            self._repair = SelfRepair()
+        elif moment.unsettled or moment.health.data.copies is CopiesState.COPYING:
+            self._repair_seen_at = moment.now
+        given_up = {one.about for one in decision.alarms if one.kind is FLAPPING}
+        reconnects = has_node_just_returned(moment.health.facts)
+        return evolve(self._repair, leaves=self._repair.leaves | given_up, reconnects=reconnects).with_refusals(
+            decision.refused
+        )
+
+    def _take_over_under_way(self, moment: Moment) -> ManualTask | None:
+        """Return the task to wait while a lost node is being replaced automatically. Once the take-over stops or is
+        overdue, a person is needed."""
+        goal, facts = moment.health.goal, moment.health.facts
+        if (nodes := take_over_to_promise(goal, facts)) is not None:
+            task, goes_on = wait_for_take_over(*nodes), self._goes_on_by_itself(moment, facts.node(nodes[1]))
+        elif may_arbiter_end_freeze(goal, facts):
+            task, goes_on = WAIT_FOR_ARBITER, True
+        else:
             if all(node.reachable for node in facts.nodes):
                 self._take_over_deadline = None
-            return alarms
-        at_work = moment.unsettled or decision.repair is not None or decision.look or facts.node(nodes[1]).fencing
-        allowed = all(self.policies.of_resource(one.name) == REPAIR for one in goal.resources)
-        repairs = at_work and allowed and not any(one.kind is REPAIR_FAILED for one in decision.alarms)
-        if not (repairs or cluster_fences_by_itself(goal)):
+            return None
+        if not goes_on:
             self._take_over_deadline = moment.now
         elif self._take_over_deadline is None:
             self._take_over_deadline = moment.now + TAKE_OVER_SECONDS
-        return soften_alarms_during_take_over(alarms, *nodes) if moment.now < self._take_over_deadline else alarms
+        return task if moment.now < self._take_over_deadline else None
+
+    def _goes_on_by_itself(self, moment: Moment, successor: NodeFacts) -> bool:
+        """Whether this supervisor, DRBD's handler or the lock manager is at work on the take-over."""
+        goal, decision = moment.health.goal, moment.decision
+        at_work = moment.unsettled or decision.repair is not None or bool(decision.look)
+        allowed = all(self.policies.of_resource(one.name) == REPAIR for one in goal.resources)
+        repairs = at_work and allowed and not any(one.kind is REPAIR_FAILED for one in decision.alarms)
+        asks_arbiter = bool(successor.fencing) or any(side.suspended for _, side in successor.sides)
+        return repairs or asks_arbiter or cluster_fences_by_itself(goal)
 
 
 def soften_for_onlooker(
     policies: RepairPolicies, snapshot: ClusterSnapshot, alarms: tuple[Problem, ...]
 ) -> tuple[Problem, ...]:
-    """Soften the alarms for an observer that only watches and has just seen a node go. The pair gets the same time for
-    its take-over that a supervisor gives it."""
+    """Soften the alarms for an observer that only watches, and has just seen a node go or DRBD freeze. The pair gets
+    the same time for its take-over that a supervisor gives it."""
     goal = snapshot.goal
     repairs = goal.on_nodes and all(policies.of_resource(one.name) == REPAIR for one in goal.resources)
     nodes = take_over_to_promise(goal, snapshot.facts)
-    if nodes is None or not (cluster_fences_by_itself(goal) or (repairs and not snapshot.maintenance)):
-        return alarms
-    has_just_gone = any(
-        (one.machine, one.after) == (nodes[0], Node.UNREACHABLE)
-        and one.before is not None
-        and snapshot.at - one.at < TAKE_OVER_SECONDS
-        for one in snapshot.moves
-    )
-    return soften_alarms_during_take_over(alarms, *nodes) if has_just_gone else alarms
+    is_automatic = cluster_fences_by_itself(goal) or (repairs and not snapshot.maintenance)
+    if nodes and is_automatic and nodes[0] in _machines_that_became(Node.UNREACHABLE, snapshot, TAKE_OVER_SECONDS):
+        return soften_alarms_during_take_over(alarms, wait_for_take_over(*nodes))
+    if may_arbiter_end_freeze(goal, snapshot.facts) and _machines_that_became(
+        Resource.FROZEN, snapshot, TAKE_OVER_SECONDS
+    ):
+        return soften_alarms_during_take_over(alarms, WAIT_FOR_ARBITER)
+    return alarms
+
+
+def _machines_that_became(state: Enum, snapshot: ClusterSnapshot, within_seconds: float) -> set[str]:
+    recent = (one for one in snapshot.moves if one.before is not None and snapshot.at - one.at < within_seconds)
+    return {one.machine for one in recent if one.after is state}
 
 
 def _is_rolling(facts: ClusterFacts) -> bool:

@@ -11,11 +11,14 @@ from states.abilities.repair.limits import RepairHistory
 from states.abilities.repair.plan import RepairPolicies
 from states.health.assessment import Assessment
 from states.health.last_tests import LastTests
-from states.health.serving_summary import ServingState, why_unreachable
-from states.health.take_over_readiness import TakeOver
+from states.health.self_repair import self_repair_seen
+from states.health.serving_summary import ServingState, is_out_of_sight, why_unreachable
+from states.health.take_over_readiness import TakeOver, TakeOverReadiness
+from states.health.what_if import Forecaster
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger
 from states.model.problem import Problem, Severity, worst_first
+from states.model.remedy import ManualTaskKind
 from states.watch.planned_reboot import is_explained_by_reboot, nodes_in_reboot
 from states.watch.supervisor_decision import decide_alarms_and_repair
 
@@ -55,10 +58,13 @@ class ClusterHealth:
         return list(HealthLevel).index(self.level), SERVED_WORST_FIRST.index(self.served)
 
 
-def alarms_of_look(policies: RepairPolicies, goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> tuple[Problem, ...]:
-    """The alarms that a supervisor would raise if these facts lasted."""
+def alarms_of_look(
+    policies: RepairPolicies, goal: Goal, facts: ClusterFacts, ledger: RunLedger, digest: str = ""
+) -> tuple[Problem, ...]:
+    """The alarms that a supervisor would raise if these facts lasted. `digest`: of the reader's cluster.toml."""
     seen = decide_alarms_and_repair(policies, goal, facts, ledger, RepairHistory(), now=0.0).alarms
-    return tuple(one for one in seen if not is_explained_by_reboot(facts, one))
+    seen = tuple(one for one in seen if not is_explained_by_reboot(facts, one))
+    return self_repair_seen(Forecaster(goal, facts, policies, digest, 0.0)).soften(seen) if seen else ()
 
 
 def alarms_of_leader(facts: ClusterFacts, known: Iterable[Problem]) -> tuple[Problem, ...]:
@@ -69,7 +75,12 @@ def alarms_of_leader(facts: ClusterFacts, known: Iterable[Problem]) -> tuple[Pro
 
 
 def judge_health(
-    policies: RepairPolicies, goal: Goal, facts: ClusterFacts, ledger: RunLedger, probed: Iterable[Problem] = ()
+    policies: RepairPolicies,
+    goal: Goal,
+    facts: ClusterFacts,
+    ledger: RunLedger,
+    probed: Iterable[Problem] = (),
+    digest: str = "",
 ) -> ClusterHealth:
     """Judge a cluster's health. It is CRITICAL with a critical alarm. It is WARNING with any other alarm, in a
     maintenance or a reboot (which silence alarms), and if a pair is set up to take over by itself and would not.
@@ -77,29 +88,37 @@ def judge_health(
     health = Assessment(goal, facts)
     serving, watched = health.serving, goal.on_nodes or any(node.watcher for node in facts.nodes)
     readiness = health.take_over(policies if watched else None)
-    seen = (*alarms_of_look(policies, goal, facts, ledger), *probed)
+    seen = (*alarms_of_look(policies, goal, facts, ledger, digest), *probed)
     alarms = worst_first((*seen, *alarms_of_leader(facts, seen)))
     kept = [f"{node.name} is in maintenance: {node.maintenance}" for node in facts.nodes if node.maintenance]
     kept += [f"{name} is rebooting" for name in sorted(nodes_in_reboot(facts))]
     problems = [*(one.what for one in alarms), *kept]
-    needs_partner = any(one.needs_ticket or one.primaries == 2 for one in goal.resources)
-    promised = goal.on_nodes and policies == RepairPolicies() and needs_partner
-    if promised and goal.arbiter.is_automatic and readiness is not None and readiness.answer is not TakeOver.AUTOMATIC:
+    if readiness is not None and lacks_promised_take_over(policies, goal, readiness):
         problems = problems or [readiness.summary.rstrip(".")]
     if alarms and alarms[0].severity is Severity.CRITICAL:
         level = HealthLevel.CRITICAL
-    elif not any(node.reachable for node in facts.nodes):  # they run, and refuse the login
+    elif is_out_of_sight(facts):  # they run, and refuse the login
         level, problems = HealthLevel.UNKNOWN, [f"no node can be asked: {why_unreachable(facts.nodes[0])}"]
     else:
         level = HealthLevel.WARNING if problems else HealthLevel.OK
+    summary = first_and_count(problems) or serving.summary.rstrip(".")
+    if alarms and (task := alarms[0].advice.first) is not None and task.kind is ManualTaskKind.WAIT:
+        summary += f"; {task.words}"
     return ClusterHealth(
         level,
-        first_and_count(problems) or serving.summary.rstrip("."),
+        summary,
         serving.answer,
         alarms,
         readiness.answer if readiness else None,
         health.tests,
     )
+
+
+def lacks_promised_take_over(policies: RepairPolicies, goal: Goal, readiness: TakeOverReadiness) -> bool:
+    """Whether the pair is set up to take over by itself, and would not."""
+    needs_partner = any(one.needs_ticket or one.primaries == 2 for one in goal.resources)
+    promised = goal.on_nodes and policies == RepairPolicies() and needs_partner and goal.arbiter.is_automatic
+    return promised and readiness.answer is not TakeOver.AUTOMATIC
 
 
 def judge_findings(found: Sequence[Problem], served: ServingState | None) -> ClusterHealth:

@@ -154,7 +154,11 @@ class ClusterSnapshot:
         return min((one.since for one in self.machines), default=self.at)
 
     def last_state_change_time(self, machine: str) -> float | None:
-        """When a machine got its present state. None if it had that state when the watch began."""
+        """When a machine got its present state. None if it had that state when the watch began, or when a resource
+        came into sight again."""
+        last = next((one for one in reversed(self.moves) if one.machine == machine), None)
+        if last is not None and last.before is Resource.UNKNOWN:
+            return None
         return next(
             (
                 one.since

@@ -6,6 +6,7 @@ import math
 
 from attrs import frozen
 
+from states.health.outage_alarms import STATUS_ADVICE
 from states.health.serving_summary import list_names
 from states.health.what_if import Forecaster
 from states.model.problem import Severity
@@ -30,7 +31,9 @@ def outage_outlook(snapshot: ClusterSnapshot, forecaster: Forecaster, *, command
     accepted."""
     if command_runs:
         return Outlook(None, "A command is changing the pair. Wait until it has ended.")
-    tasks = [one.advice.first for one in snapshot.alarms if one.severity is Severity.CRITICAL]
+    is_judged = all(node.fresh for node in snapshot.facts.nodes if node.reachable)  # else no next step is known yet
+    critical = [one.advice for one in snapshot.alarms if one.severity is Severity.CRITICAL]
+    tasks = [advice.first for advice in critical if is_judged or advice != STATUS_ADVICE]
     if any(task is None or task.kind is not ManualTaskKind.WAIT for task in tasks):
         return Outlook(True, "You have to act. The next step is below.")
     forecast = forecaster.end_of_outage() if snapshot.repairing else None

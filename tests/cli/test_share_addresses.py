@@ -6,7 +6,7 @@ from click.testing import CliRunner
 
 from orchestrator.cli import up_down
 from orchestrator.config import load
-from orchestrator.config.share_addresses import lines_for_clients, share_address_lines
+from orchestrator.config.share_addresses import dns_lines, share_address_lines
 from orchestrator.run.run_outcome import RunOutcome
 from states.abilities.installation.steps import RUN_SUPERVISOR
 from states.model.goal import GoalReached, Step
@@ -51,7 +51,7 @@ NAMES = '[supervise.names]\nbackend = "hosts"\nname = "files"\nfile = "hosts"\n'
 )
 def test_the_dns_records_are_those_that_nothing_else_makes(tmp_path, tables, records):
     (tmp_path / "cluster.toml").write_text(NODES + tables)
-    lines = lines_for_clients(load(tmp_path / "cluster.toml"))
+    lines = dns_lines(load(tmp_path / "cluster.toml"))
     assert [" ".join(line.split()) for line in lines if " IN " in line] == records
     assert any("DNS" in line for line in lines) == bool(records)
 

@@ -95,7 +95,7 @@ def test_a_victim_that_lost_its_power_is_saved_before_anything_connects_it(torn:
     torn.lab.power_on(VICTIM)
     for words in (("up",), ("status",)):
         said = torn.run(*words)
-        assert said.code == (3 if words == ("up",) else 0), said
+        assert said.code == (3 if words == ("up",) else 10), said
     process = torn.start("supervise", "--log-format", "json")
     assert process.stderr is not None
     assert any('"alarm": "split-brain"' in line for line in process.stderr), "it ended without a word of it"

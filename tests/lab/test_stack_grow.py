@@ -71,7 +71,7 @@ def test_it_grows_while_both_nodes_write(nodes: StackCluster) -> None:
     [
         ("100M", 3, "grow-only", "a GFS2 cannot be made smaller"),
         ("190M", 3, "grow-only", "grows by 33 MiB at least"),
-        ("400M", 4, "step-failed", "has room for 252 MiB in all"),
+        ("400M", 4, "could not enlarge the logical volume", "has room for 252 MiB in all"),
     ],
 )
 def test_what_cannot_be_had_is_said_and_nothing_changes(

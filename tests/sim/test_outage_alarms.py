@@ -10,6 +10,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import UNITS, service_config
 from fixtures.sim.seeds import NAMES
 from orchestrator.config.supervise import SuperviseSection
+from states.health.room import file_system_rooms
 from states.model.problem import Severity
 from states.model.remedy import ManualTaskKind
 from tests.sim.service_supervised_support import supervised
@@ -97,5 +98,16 @@ def test_the_warning_of_a_full_file_system_does_not_come_and_go_with_each_file(t
             scene.stack.percent = percent
             await sleep(330)  # only the regular look sees such small changes
             assert any(one.code == "file-system-full" for one in watchman.told.snapshots[-1].alarms) == warns, percent
+
+    supervised(tmp_path, act)
+
+
+def test_the_room_is_read_again_long_before_it_is_low(tmp_path):
+    async def act(scene, watchman):
+        for percent in (20, 85):
+            scene.stack.percent = percent
+            await sleep(15)
+            seen = watchman.told.snapshots[-1]
+            assert [one.room.used_percent for one in file_system_rooms(seen.goal, seen.facts)] == [percent]
 
     supervised(tmp_path, act)

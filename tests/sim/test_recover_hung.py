@@ -158,7 +158,7 @@ def test_a_switch_that_does_not_answer_leaves_it_as_it_is() -> None:
     dead = evolve(config.node[VICTIM], fence=FenceSection(agent="fence_ipmilan", options={"plug": "9"}, timeout=5.0))
     scene, found = recovered(evolve(config, node={**config.node, VICTIM: dead}))
     assert isinstance(found.failed, RefusedError)
-    assert (found.failed.code, "step-failed" in str(found.failed)) == (4, True)
+    assert (found.failed.code, "could not switch" in str(found.failed)) == (4, True)
     assert found.boots[0] == found.boots[1]
     assert not scene.stack.shooting.shots
 

@@ -58,6 +58,7 @@ class Pair:
             await self.type("check"),
         )
         assert plugin.code == max((one.severity.rank for one in raised), default=0), plugin
+        assert status.code == (10 if "danger: " in status.out else 0) == (10 if plugin.code == 2 else 0), status
         assert f" alarms={len(raised)};" in plugin.out
         assert all(one.headline in status.out for one in raised), status
         findings = {(one["code"], one["weight"]) for one in json.loads((await self.type("check", "--json")).out)}

@@ -9,10 +9,10 @@ from attrs import evolve
 from fixtures.rules import row_named
 from fixtures.situations import NAMES
 from states.abilities.installation.facts import Installation, Installed
-from states.abilities.installation.leadership import is_lead_free, leader_to_replace
+from states.abilities.installation.leadership import is_lead_free, leader_to_replace, supervisor_status_of_nodes
 from states.abilities.repair.plan import FLAPPING, RepairPolicies
 from states.arbiters.by_hand import BY_HAND
-from states.health.advice_during_repair import WAIT_FOR_REPAIR, leave_up_to_supervisor
+from states.health.self_repair import WAIT_FOR_REPAIR, self_repair_seen
 from states.health.what_if import Forecaster
 from states.machines import resource
 from states.model.goal import RunLedger, Step
@@ -363,11 +363,21 @@ def test_between_two_repairs_the_advice_is_to_wait_unless_the_supervisor_will_no
         troubled = changed(troubled, name, watcher=failed)
 
     def advised(facts, policy="repair", digest="same"):
-        return leave_up_to_supervisor(up, Forecaster(GOAL, facts, RepairPolicies(policy), digest, 3.0))
+        return self_repair_seen(Forecaster(GOAL, facts, RepairPolicies(policy), digest, 3.0)).next_step(up)
 
-    assert advised(led) == WAIT_FOR_REPAIR
+    assert advised(led).first == WAIT_FOR_REPAIR
     assert advised(led, policy="observe") == advised(led, digest="edited") == up
     assert advised(troubled) == advised(with_tickets(led)) == advised(SERVING) == up
+
+
+@pytest.mark.parametrize(("pid", "same_file"), [("71", None), ("70", False)], ids=["restarted", "edited by hand"])
+def test_the_lock_of_a_supervisor_that_up_has_restarted_is_no_other_file(pid, same_file):
+    facts = installed(SERVING)
+    for node in facts.nodes:
+        lock = SupervisorIdentity("machine:70:0", f"root@{OTHER}", "old")
+        facts = changed(facts, node.name, watcher=lock, installation=evolve(node.installation, supervisor_pid=pid))
+    status = supervisor_status_of_nodes(facts, "new")
+    assert (status.watched, status.same_file) == (True, same_file)
 
 
 def test_a_stopped_node_with_an_unreadable_disk_gets_a_task():

@@ -7,7 +7,7 @@ from fixtures.situations import changed_side
 from states.abilities.repair.plan import RepairPolicies
 from states.health.assessment import Assessment
 from states.health.problem_kinds import NOT_SERVED
-from states.health.take_over_alarms import lost_node_and_successor, soften_alarms_during_take_over
+from states.health.take_over_alarms import lost_node_and_successor, soften_alarms_during_take_over, wait_for_take_over
 from states.health.what_if import Forecaster
 from states.model.facts import LayerFact
 from states.model.problem import ClientsOf, Problem
@@ -25,7 +25,7 @@ ALARMS = (Problem(NOT_SERVED, ClientsOf("r0"), "no client is served"),)
     ("facts", "alarms", "repairing", "must_act"),
     [
         (LOST, (), True, False),
-        (LOST, soften_alarms_during_take_over(ALARMS, ONE, OTHER), True, False),
+        (LOST, soften_alarms_during_take_over(ALARMS, wait_for_take_over(ONE, OTHER)), True, False),
         (LOST, ALARMS, True, True),
         (LOST, (), False, None),
         (lost(installed(SERVING), ONE), (), True, None),

@@ -14,8 +14,10 @@ from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot
 from orchestrator.web.cluster_json import cluster_page_sections
 from states.abilities.history.records import Served
+from states.abilities.repair.plan import RepairPolicies
 from states.health.assessment import Assessment
 from states.health.problem_kinds import NOT_SERVED
+from states.health.what_if import Forecaster
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Role
 from states.watch.cluster_condition import condition_of
@@ -128,3 +130,17 @@ def test_a_node_serves_as_long_as_it_can_write(name, changes, nodes):
 def test_a_node_that_shuts_down_serves_until_it_stops_a_layer():
     case = load(HERE / "service-serves")
     assert agreed_nodes(plain_goal(case), case.facts.with_node(evolve(case.facts.node(ONE), leaving=True))) == {ONE}
+
+
+def test_no_forecast_says_that_a_node_which_answers_cannot_be_reached():
+    asked = 0
+    for case in one_served_situation_of_each_shape():
+        for facts in (
+            case.facts,
+            with_side(case.facts, OTHER, role=Role.SECONDARY, connection=ConnectionState.CONNECTING),
+        ):
+            apart = facts if facts is case.facts else with_side(facts, ONE, connection=ConnectionState.CONNECTING)
+            for forecast in Forecaster(plain_goal(case), apart, RepairPolicies(), None, 3.0).all_faults():
+                asked += forecast.needs_person
+                assert "cannot be reached" not in forecast.sentence, case.name
+    assert asked

@@ -27,7 +27,7 @@ from states.model.goal import ReadySteps
 from states.model.problem import ClientsOf, LayerOnNode, Problem
 from states.model.state_enums import Direction
 from states.planning.decide import decide
-from states.watch.alarm_timing import OUTAGE_SECONDS, AlarmTimer, Moment
+from states.watch.alarm_timing import OUTAGE_SECONDS, RECONNECT_SECONDS, AlarmTimer, Moment
 from states.watch.planned_reboot import SETTLE_SECONDS
 
 RESOURCE_FILE = "resource r0 { }"
@@ -99,7 +99,7 @@ def test_a_lost_address_is_not_blamed_on_the_resource_file_and_may_be_a_flap(sai
         (LAYER_DOWN, LayerOnNode("mount on", ONE), SETTLE_SECONDS),
         (LAYER_HUNG, LayerOnNode("mount on", OTHER), 0),
         (NODE_UNREACHABLE, OTHER, None),
-        (NODE_UNREACHABLE, ONE, 0),
+        (NODE_UNREACHABLE, ONE, RECONNECT_SECONDS),
         (DEGRADED, "r0", None),
         (SPLIT_BRAIN, "r0", 0),
     ],

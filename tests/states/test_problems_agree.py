@@ -48,8 +48,9 @@ def with_room(facts, percent):
 
 
 def raised_when_it_lasts(goal, facts, probed):
-    """By the supervisor's own decision and timer."""
+    """By the supervisor's own decision and timer. These facts show no supervisor, so it begins no repair."""
     decision = decide_alarms_and_repair(RepairPolicies(), goal, facts, RunLedger(), RepairHistory(), 0.0)
+    decision = evolve(decision, repair=None)
     timer, raised = AlarmTimer(RepairPolicies()), {}
     for now in (0.0, MAX_ALARM_HOLD_SECONDS + 1):
         raised = timer.standing_alarms(Moment(Assessment(goal, facts), decision, now), raised, certain=probed)

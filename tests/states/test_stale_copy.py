@@ -8,6 +8,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import WANTED
+from orchestrator.abilities.up_down.introduction import Introduction
 from orchestrator.drbd.connection_log import parse_connection_log
 from orchestrator.errors import RefusedError
 from orchestrator.run.run_outcome import RunOutcome
@@ -130,6 +131,7 @@ def test_only_a_person_takes_the_risk(tmp_path, monkeypatch, capsys, stdin, flag
 
     monkeypatch.setattr("sys.stdin", stdin)
     monkeypatch.setattr("orchestrator.abilities.up_down.up.run_to_goal", go)
+    monkeypatch.setattr("orchestrator.cli.up_down._choose_introduction", lambda *_: Introduction({}))
     monkeypatch.setattr("orchestrator.cli.up_down.print_run_outcome", lambda *_, **__: None)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     (tmp_path / "cluster.toml").write_text(UNREACHABLE)

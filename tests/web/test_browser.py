@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -15,16 +16,22 @@ from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
+from orchestrator.web import PageAccessGuard
+from states.abilities.history.records import Deed, DeedKind
 from states.abilities.versions.problems import WRITES_STOPPED
+from states.health.assessment import Assessment
 from states.health.problem_kinds import DIVERGED, FENCING, NOT_SERVED
-from states.model.facts import ClusterFacts
+from states.model.drill_record import DrillRecord, DrillResult
+from states.model.facts import ClusterFacts, LayerFact
+from states.model.fullness import Fullness
 from states.model.problem import Problem
-from states.model.state_enums import ConnectionState, Layer
+from states.model.running_config import RecordsOnNode
+from states.model.state_enums import ConnectionState, Direction, Layer
 from states.watch.cluster_snapshot import StateTransition
 from tests.states.incidents_support import ALONE, LOST, STOPPED, WELL, watch
 from tests.states.take_over_readiness_support import FENCED_SERVICE, service_on_one
 from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot
-from tests.support.stack_cluster import ONE, OTHER, facts_of, loaded, off, with_layer, with_side
+from tests.support.stack_cluster import ONE, OTHER, away, facts_of, loaded, off, with_layer, with_side
 
 EVIL = "<img src=x onerror=alert(1)>"
 
@@ -113,7 +120,7 @@ def test_it_is_used_by_keyboard(page: Opened) -> None:
     page.see(alarms=(SPLIT,))
     page.browser.until("!!document.querySelector('.command')")
     for place, done in (
-        (".command", "!!document.querySelector('.command').dataset.copied"),
+        (".command", "!!document.querySelector('.copy').dataset.copied"),
         ("button.machine", "document.querySelector('dialog').open"),
     ):
         for _ in range(20):
@@ -363,3 +370,117 @@ def test_a_split_brain_has_no_green_tick(page: Opened) -> None:
     page.see(alarms=(SPLIT,))
     page.until("Split brain. ")
     assert page.browser.run("document.querySelector('h1').className") == "answer now"
+
+
+def text_of(page: Opened, place: str = "#main") -> str:
+    return page.browser.run(f"document.querySelector({place!r}).innerText").replace("\u00a0", " ")
+
+
+@pytest.mark.parametrize("is_off", [False, True])
+def test_a_pair_in_maintenance_is_not_well(page: Opened, tmp_path: Path, is_off: bool) -> None:
+    page.config = loaded(tmp_path, FENCED_SERVICE)
+    facts = service_on_one(page.config)
+    page.see(off(facts) if is_off else facts, maintenance=frozenset({OTHER}))
+    page.browser.until("document.title == 'NASCluster: in maintenance'")
+    assert page.browser.run("document.querySelector('h1 .sign').classList.contains('soon')")
+    assert "Nothing to do" not in text_of(page)
+    page.put("other", page.board.shown["NASCluster"])
+    page.until("All 2 clusters are in maintenance")
+    assert f"In maintenance: {OTHER}." in text_of(page, ".row")
+
+
+def test_an_old_figure_of_the_room_has_its_age(page: Opened) -> None:
+    facts = facts_of(page.config)
+    facts = facts.with_node(
+        facts.node(ONE).with_layer(LayerFact("mount opt", Layer.UP, room=Fullness(20, 8000, 10000)))
+    )
+    page.see(facts, at=START - 5)
+    page.until("20 % full")
+    assert "ago" not in text_of(page, ".room")
+    page.see(facts, at=START - 300)
+    page.until("free. That was 5\u00a0min ago.")
+
+
+def test_times_do_not_count_from_a_pause_of_the_supervisor(page: Opened) -> None:
+    facts = facts_of(page.config)
+    facts = ClusterFacts(tuple(evolve(node, ended=3 * 86400) for node in facts.nodes))
+    listener = MetricsListener(page.board, page.config)
+    for ago, seen in ((600, facts), (30, away(away(facts), ONE)), (4, facts)):
+        listener.on_snapshot(snapshot(page.config, seen, at=START - ago))
+    page.put("NASCluster", page.board.shown["NASCluster"])
+    page.until("runs for 3\u00a0days")
+    assert "for more than 4 s" in text_of(page, "h1")
+
+
+def test_more_tabs_than_a_browser_has_connections_all_follow_the_cluster(page: Opened) -> None:
+    for _ in range(8):
+        page.browser.run("void (window.tabs ??= []).push(open(location.href))")
+    try:
+        page.browser.until("tabs.every((tab) => tab.document.title == 'NASCluster: all is well')")
+        page.see(alarms=(SPLIT,))
+        page.browser.until("tabs.every((tab) => tab.document.title == 'NASCluster: needs you now')")
+        assert not page.browser.run("tabs.some((tab) => tab.document.querySelector('.lost'))")
+    finally:
+        page.browser.run("tabs.forEach((tab) => tab.close())")
+        page.browser.until("!document.hidden")
+
+
+def test_a_changed_password_empties_an_open_page(page: Opened, tmp_path: Path) -> None:
+    password = tmp_path / "password"
+    password.write_text("the first password")
+    login = base64.b64encode(b"anybody:" + password.read_bytes()).decode()
+    shown = page.board.shown["NASCluster"]
+    with serving({"NASCluster": shown}, lambda: START, PageAccessGuard(password)) as (url, put):
+        page.browser.call("Network.enable")
+        page.browser.call("Network.setExtraHTTPHeaders", headers={"Authorization": f"Basic {login}"})
+        try:
+            page.browser.open(url)
+            page.until("Files are served by")
+            password.write_text("the second password")
+            put("NASCluster", evolve(shown, snapshot=evolve(shown.snapshot, alarms=(SPLIT,))))
+            page.until("The password has changed")
+            assert not any(word in text_of(page, "body") for word in (ONE, SPLIT.what))
+        finally:
+            page.browser.call("Network.setExtraHTTPHeaders", headers={})
+
+
+def test_a_click_on_a_command_shows_that_it_was_copied(page: Opened) -> None:
+    page.see(alarms=(SPLIT,))
+    page.browser.until("!!document.querySelector('.command')")
+    page.browser.call("Emulation.setFocusEmulationEnabled", enabled=True)
+    try:
+        page.browser.run("document.querySelector('.command').click()")
+        page.browser.until("getComputedStyle(document.querySelector('.copy'), '::after').content == '\"Copied\"'")
+    finally:
+        page.browser.call("Emulation.setFocusEmulationEnabled", enabled=False)
+
+
+def test_versions_that_reach_further_than_asked_name_what_was_asked(page: Opened) -> None:
+    day = 86400
+    room = [[at, 1 << 30, 4 << 30, at - 40 * day] for at in (START - day, START)]
+    versions = {"oldest": START - 40 * day, "wanted_seconds": 30 * day, "writable_bytes": None}
+    page.see(figures={"room": room, "versions": versions})
+    page.until("Reach of the versions")
+    assert "Reach of the versions 40 days (asked for: 30 days)" in text_of(page, ".plots")
+    assert "Used 1.0 GiB of 4.0 GiB" in text_of(page, ".plots")
+
+
+def test_a_failed_drill_is_something_to_do(page: Opened) -> None:
+    facts, drill = facts_of(page.config), DrillRecord(int(START), DrillResult.FAILED, ONE, OTHER, None, "it hung")
+    facts = facts.with_node(evolve(facts.node(OTHER), records=RecordsOnNode(drill=drill)))
+    page.see(facts, alarms=Assessment(page.config.build_goal(Direction.UP), facts).problems)
+    page.until("the last drill has failed")
+    assert "Nothing to do" not in text_of(page)
+    assert text_of(page, ".alarm .command:last-of-type code").endswith(" drill")
+
+
+def test_the_history_tells_a_recovery_without_the_names_of_its_steps(page: Opened) -> None:
+    records = watch("x", START, (START - 900, WELL), (START - 600, STOPPED), (START - 590, WELL))
+    steps = ("record-consent", "discard-changes", "forget-recovery")
+    deeds = [
+        Deed(START - 598 + later, DeedKind.STEP, ONE, OTHER, f"{one}:r0:{OTHER}") for later, one in enumerate(steps)
+    ]
+    page.board.histories["NASCluster"] = RecentHistory(dict.fromkeys((*records, *deeds)))
+    page.see()
+    page.until(f"worked on the split brain of r0 on {OTHER} and had {OTHER} give up its copy of r0.")
+    assert "consent" not in page.browser.run("document.querySelector('.incidents').textContent")

@@ -5,9 +5,10 @@ from __future__ import annotations
 import datetime as dt
 import ipaddress
 import json
+import re
 import ssl
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from io import StringIO
 from pathlib import Path
 from typing import Any
@@ -170,6 +171,31 @@ async def test_pages_that_stay_open_leave_room_for_the_metrics(tmp_path: Path, m
                 async with listening(server) as again:
                     if "200 OK" in again.head:
                         break
+
+
+async def test_only_four_pages_of_one_client_keep_their_connections(tmp_path: Path) -> None:
+    async with serving(tmp_path) as server, server.client() as client, AsyncExitStack() as pages:
+        with anyio.fail_after(30):
+            for _ in range(4):
+                await (await pages.enter_async_context(listening(server))).next()
+            fifth = await client.get("/events")
+        assert re.findall("^event: (.*)", fifth.text, re.MULTILINE) == ["clusters", "cluster", "now", "pause"]
+        assert server.board.open_pages == 4
+
+
+async def test_an_open_page_gets_nothing_more_after_a_change_of_the_password(tmp_path: Path) -> None:
+    (tmp_path / "password").write_text(PASSWORD)
+    async with (
+        serving(tmp_path, PageAccessGuard(tmp_path / "password")) as server,
+        listening(server, f"Authorization: Bearer {PASSWORD}\r\n") as page,
+    ):
+        with anyio.fail_after(30):
+            assert [(await page.next())[0] for _ in range(3)] == ["clusters", "cluster", "now"]
+            (tmp_path / "password").write_text(f"not the {PASSWORD}")
+            server.metrics.on_snapshot(snapshot(cluster(tmp_path), alarms=(SPLIT,)))
+            assert (await page.next())[0] == "logged-out"
+            with pytest.raises(anyio.EndOfStream):
+                await page.next()
 
 
 async def test_a_bug_in_a_page_ends_nothing_else(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

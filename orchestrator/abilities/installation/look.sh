@@ -12,7 +12,7 @@ look_installation() { # $on_nodes: cluster.toml asks for a supervisor on the nod
 		printf 'armed '
 		if [ -d /run/orchestrate-hand-over ] && [ -s $ON_NODE/hand-over ] && starts_at_boot orchestrate-hand-over; then first $ON_NODE/armed; else echo off; fi
 	fi
-	if unit_runs orchestrate-node && starts_at_boot orchestrate-node; then echo runs; fi
+	if unit_runs orchestrate-node && starts_at_boot orchestrate-node; then echo "runs $line"; fi # its first process
 	[ ! -e $LEAVING_FILE ] || echo leaving
 	[ ! -r $POWER_ASKED_FILE ] || { printf 'power-asked '; first $POWER_ASKED_FILE; }
 	[ ! -r $PEER_REBOOTS_FILE ] || { printf 'peer-reboots '; first $PEER_REBOOTS_FILE; }

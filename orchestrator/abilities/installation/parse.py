@@ -71,6 +71,7 @@ def installation_facts(sections: OutputSections, expected: ExpectedInstallation 
     )
     found = _add_platform_and_losses(found, said, expected) if on_nodes else found
     found = evolve(found, settings_digest=said.get("settings", ""), program_digest=said.get("program", ""))
+    found = evolve(found, supervisor_pid=said.get("runs", ""))
     # the program of an earlier release makes none
     if config.supervise.rehearses and stores and ("rehearsal" in said or found.program is Installed.SAME):
         found = evolve(found, rehearsal=parse_record(said.get("rehearsal", ""), sections.ended))

@@ -20,11 +20,11 @@ from orchestrator.abilities.preparation.run import prepare_servers
 from orchestrator.abilities.preparation.section import PrepareSection
 from orchestrator.abilities.rehearsal.request import nodes_to_rehearse, rehearse_now
 from orchestrator.abilities.symptoms.addresses import find_taken_addresses
+from orchestrator.abilities.up_down.introduction import Introduction
 from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.abilities.up_down.resync_wait import wait_for_resync
 from orchestrator.abilities.updates.hold_back import hold_back_updates
 from orchestrator.config import Config
-from orchestrator.config.share_addresses import lines_for_clients
 from orchestrator.errors import RefusedError
 from orchestrator.file_server.exports.leftovers import remove_leftover_exports
 from orchestrator.file_server.shares.findings import finish_shares
@@ -110,7 +110,7 @@ async def reach_goal(
                 rest = build_plan(goal, facts, RunLedger(failed=engine.ledger.failed))
                 if patience is ResyncPatience.NONE and rest.refused is not None:
                     raise RefusedError(rest.refused)
-                for line in _lines_during_resync(config, goal, facts, rest, patience, last=last):
+                for line in _lines_during_resync(typed, goal, facts, rest, patience, last=last):
                     screen.show_message(line)
                 if patience is ResyncPatience.NONE:
                     return RunOutcome(GoalReached(rest.warnings + taken), facts, sent)
@@ -123,13 +123,13 @@ async def reach_goal(
 
 
 def _lines_during_resync(
-    config: Config, goal: Goal, facts: ClusterFacts, rest: Plan, patience: ResyncPatience, *, last: bool
+    typed: Invocation, goal: Goal, facts: ClusterFacts, rest: Plan, patience: ResyncPatience, *, last: bool
 ) -> list[str]:
     lines = [*describe_life_during_resync(goal, facts, rest)] if last else []
     if patience is ResyncPatience.NONE:
         return lines
     if last and summarize_serving(goal, facts).answer is ServingState.YES:
-        lines += lines_for_clients(config)
+        lines += Introduction.of_pair(typed.config, facts).news(typed.journal).lines
     return [*lines, MAY_LEAVE if last else "This command goes on when the copy has ended."]
 
 

@@ -192,7 +192,7 @@ def _refuse_if_not_started(sent: BatchResult, step: Step) -> None:
         raise RefusedError(
             Refused(
                 "step-failed",
-                step.key,
+                step.description,
                 f"exit {result.code}: {result.text or 'it said nothing'}",
                 "correct what it says, then type the same again",
                 RefusalKind.FAILED,

@@ -8,12 +8,12 @@ writable_sign() { # MOUNT HUNG-SECONDS
 	sign="$sign mounted $health"
 }
 
-room_sign() { # MOUNT NEARLY-FULL [UNUSABLE-KIB]
+room_sign() { # MOUNT STEP-PERCENT [UNUSABLE-KIB]
 	real_place "$1"
 	mounted_at "$place" && room=$(exec stat -f -c "$ROOM_FORMAT" "$place") || return 0
 	# shellcheck disable=SC2086 # six numbers
 	say_used $room "${3:-}" >/dev/null
-	if [ "$percent" = 100 ]; then sign="$sign full"; elif [ "$percent" -ge "$2" ]; then sign="$sign nearly-full"; else sign="$sign room"; fi
+	sign="$sign used $((percent / $2))"
 }
 
 link_sign() { # ADDRESS INTERFACE

@@ -1,7 +1,7 @@
 """Small scripts that a follower runs, for changes that nothing announces and that need a program to be seen.
 
 A probe decides nothing. When its sign changes, or it stops answering, the node gets a look, and the look changes the
-state. So a sign has only what matters: "nearly-full", not a number of blocks that differs every time.
+state. So a sign has only what matters: a step of fullness, not a number of blocks that differs every time.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from orchestrator.layers.service.parse import HUNG_SECONDS
 from orchestrator.layers.service.steps import NONE
 from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.model.fullness import NEARLY_FULL_PERCENT, UNUSABLE_ON_GFS2_KIB
+from states.model.fullness import ROOM_STEP_PERCENT, UNUSABLE_ON_GFS2_KIB
 
 GUARDS_SCRIPT = strip_shell_comments(read_scripts("drbd/look_generation.sh", "drbd/look_guards.sh")) + "\nguards_sign"
 """Notices that somebody has changed DRBD's quorum or fencing."""
@@ -53,12 +53,17 @@ def probes_for_node(config: Config, node: str) -> tuple[PeriodicProbe, ...]:
     return tuple(found)
 
 
+def room_probes_for_node(config: Config, node: str) -> tuple[PeriodicProbe, ...]:
+    """The probes that notice a change of the free space. No alarm announces that to a supervisor that stands by."""
+    return tuple(one for one in probes_for_node(config, node) if one.name.startswith("room-"))
+
+
 def _script(*call: str) -> str:
     return f"{SERVICE_FUNCTIONS}\n{shlex.join(call)}"
 
 
 def _room_probe(name: str, mount: str, inputs: str, *unusable_kib: str) -> PeriodicProbe:
-    return PeriodicProbe(name, _script("room_sign", mount, str(NEARLY_FULL_PERCENT), *unusable_kib), inputs, 5)
+    return PeriodicProbe(name, _script("room_sign", mount, str(ROOM_STEP_PERCENT), *unusable_kib), inputs, 5)
 
 
 def _probes_of_shared_file_systems(config: Config, node: str) -> Iterator[PeriodicProbe]:

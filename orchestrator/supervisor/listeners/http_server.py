@@ -45,7 +45,7 @@ Headers = tuple[tuple[bytes, bytes], ...]
 @frozen
 class HttpRequest:
     """What is asked for. `headers`: by their names in lower case. `near`: it comes from this machine. `secret`: nobody
-    on the way can read it."""
+    on the way can read it. `client`: the address that it comes from."""
 
     method: bytes
     path: str
@@ -53,6 +53,7 @@ class HttpRequest:
     headers: dict[bytes, bytes] = Factory(dict)
     near: bool = True
     secret: bool = True
+    client: str = ""
 
 
 @frozen
@@ -169,9 +170,9 @@ class HttpServer:
             try:
                 with anyio.move_on_after(PATIENCE):
                     # anyio's `extra`, not a query of Django
-                    near = is_loopback(str(stream.extra(SocketAttribute.remote_address)[0]))  # noqa: S610
+                    address = str(stream.extra(SocketAttribute.remote_address)[0])  # noqa: S610
                     client = await self._wrap_in_tls(stream)
-                    events = await self._answer_one_request(client, near=near)
+                    events = await self._answer_one_request(client, address)
                 if events is not None:
                     self._open, counted = self._open - 1, False
                     await self._send_event_stream(client, events)
@@ -195,7 +196,7 @@ class HttpServer:
                 raise
         return await TLSStream.wrap(stream, server_side=True, ssl_context=self._context, standard_compatible=False)
 
-    async def _answer_one_request(self, stream: ByteStream, *, near: bool) -> EventStreamResponse | None:
+    async def _answer_one_request(self, stream: ByteStream, address: str) -> EventStreamResponse | None:
         """Answer one request. Returns the stream of events that is still to be sent, if that was asked for."""
         connection = h11.Connection(h11.SERVER, max_incomplete_event_size=8192)
         try:
@@ -204,8 +205,9 @@ class HttpServer:
                 return None
             target, host = _split_request_target(request.target)
             path, _, query = target.partition("?")
+            near = is_loopback(address)
             asked = HttpRequest(
-                request.method, path, query, dict(request.headers) | host, near, near or self._tls is not None
+                request.method, path, query, dict(request.headers) | host, near, near or self._tls is not None, address
             )
             page = await self.route_request(asked)
         except h11.RemoteProtocolError as error:
@@ -237,7 +239,7 @@ class HttpServer:
         return formatdate(self._clock(), usegmt=True).encode()
 
     async def _send_event_stream(self, client: ByteStream, stream: EventStreamResponse) -> None:
-        """Send events until the client leaves. The end of the connection is the end of the answer."""
+        """Send events until they end or the client leaves. The end of the connection is the end of the answer."""
         lines = [
             b"HTTP/1.1 200 OK",
             b"Content-Type: " + EVENTS_CONTENT_TYPE,
@@ -253,6 +255,7 @@ class HttpServer:
                 await _send_with_timeout(client, b"\r\n".join(lines) + b"\r\n\r\n")
                 async for event in events:
                     await _send_with_timeout(client, event)
+                group.cancel_scope.cancel()
         except* (anyio.BrokenResourceError, anyio.ClosedResourceError, TimeoutError, OSError):
             pass  # as in _connected
         finally:

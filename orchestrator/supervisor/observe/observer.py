@@ -46,7 +46,7 @@ from orchestrator.node.follow.node_follower import (
     FollowerSettings,
     NodeFollower,
 )
-from orchestrator.node.follow.periodic_probes import probes_for_node, service_mount_points
+from orchestrator.node.follow.periodic_probes import probes_for_node, room_probes_for_node, service_mount_points
 from orchestrator.node.lease import describe_other_run, is_holder_dead
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.node.supervisor_lock import alarms_line
@@ -273,7 +273,7 @@ class Observer:
             beat,
             self.remote.who,
             service_mount_points(config),
-            () if self.stands_by else probes_for_node(config, node),
+            (room_probes_for_node if self.stands_by else probes_for_node)(config, node),
             config_digest(config),
         )
 

@@ -5,9 +5,9 @@ import { history } from "./history.js";
 import { picture } from "./picture.js";
 import { room } from "./room.js";
 import { sign } from "./signs.js";
-import { clock, day, moment, size, span } from "./words.js";
+import { clock, day, lasting, moment, size, span } from "./words.js";
 
-const ORDER = ["critical", "warning", "notice"];
+const FRESH = 30; // seconds for which a figure is shown without its age
 
 export function cluster(page, tools) {
   const { head, alarms = [], splits = [], nodes = [], resources = [], moves = [] } = page.seen;
@@ -53,12 +53,13 @@ function answers(head, alarms, now) {
       head.trouble_since && h("span", { class: "since" }, `since ${moment(head.trouble_since, now)} (${span(now - head.trouble_since)})`)),
     head.outlook && h("p", { class: "outlook" }, prose(head.outlook.words)),
     h("h1", { class: `answer ${look}` }, sign(mark),
-      h("span", {}, split ? "Split brain. " : "", prose(first), " ", look === "yes" && !head.trouble ? since(head.served_since, head.began, now) : "")),
+      h("span", {}, split ? "Split brain. " : "", prose(first), " ", look === "yes" && !head.trouble ? head.served_since && h("span", { class: "since" }, lasting(head.served_since, now)) : "")),
     grave && h("p", { class: "answer grave" }, h("span", {}, prose(`But ${ended(grave.what)}`))),
     more && !heals && h("p", { class: "answer more" }, h("span", {}, prose(more))),
     !(heals && head.copies === "unknown") && h("p", { class: `answer ${head.copies}` }, sign(head.copies), h("span", {}, prose(head.copies_words))),
     head.take_over && h("p", { class: `answer take-over ${head.take_over.answer}` }, sign(head.take_over.answer), h("span", {}, prose(head.take_over.words))),
-    (head.room ?? []).map((one) => h("p", { key: one.name, class: `answer room ${one.low ? "soon" : "tests"}` }, one.low && sign("warning"), h("span", {}, prose(one.words)))),
+    (head.room ?? []).map((one) => h("p", { key: one.name, class: `answer room ${one.low ? "soon" : "tests"}` }, one.low && sign("warning"),
+      h("span", {}, prose(one.words), one.at && now - one.at > FRESH && h("span", { class: "since" }, ` That was ${span(now - one.at)} ago.`)))),
     !head.trouble && head.places?.length > 0 && h("p", { class: "answer tests" }, h("span", {}, `Clients use ${head.places.join(", ")}. ${head.device}`)),
     head.sessions > 0 && h("p", { class: "answer tests" }, h("span", {}, `${head.sessions} SMB ${head.sessions === 1 ? "client is" : "clients are"} connected.`)),
     (head.drill || head.verified_at) && h("p", { class: "answer tests" }, h("span", {}, lastTests(head))),
@@ -79,7 +80,7 @@ function worst(head) {
   if (head.need === "now") return ["now", "critical"];
   if (head.trouble === "planned") return ["stopped", "off"];
   if (head.served !== "yes") return [head.served, head.served];
-  if (head.need === "soon") return ["soon", "warning"];
+  if (["soon", "maintenance"].includes(head.need)) return ["soon", "warning"];
   return head.trouble ? ["busy", head.need === "busy" ? "busy" : "warning"] : ["yes", "yes"];
 }
 
@@ -88,12 +89,6 @@ const prose = (text) => text.split(/(\S*-\S*)/).map((part, place) => (place % 2 
 
 /** A sentence that begins with a verb. A name keeps its own letters. */
 const started = (text) => (/^[a-z]+[ :,]/.test(text) ? text[0].toUpperCase() + text.slice(1) : text);
-
-/** For how long. What was so from the first look on has been so for longer. */
-function since(at, began, now) {
-  if (!at) return "";
-  return h("span", { class: "since" }, at === began ? `for more than ${span(now - at)}` : `for ${span(now - at)}`);
-}
 
 /** Why a command is not shown: somebody is at work already. */
 const HELD = { repair: "being repaired", command: "another command is running" };

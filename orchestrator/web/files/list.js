@@ -4,16 +4,16 @@ import { draw, h } from "./dom.js";
 import { sign } from "./signs.js";
 import { moment } from "./words.js";
 
-export const ORDER = ["now", "soon", "unseen", "busy", "rest", "well"];
+export const ORDER = ["now", "soon", "unseen", "maintenance", "busy", "rest", "well"];
 const GROUPS = ["outage", ...ORDER];
 const RECENT = 86400; // seconds for which a line mentions an outage that is over
 const WORDS = {
   outage: ["has an outage", "have an outage"],
   now: ["needs you now", "need you now"], soon: ["needs you soon", "need you soon"], unseen: ["is not watched", "are not watched"],
   busy: ["moves by itself", "move by themselves"], rest: ["was stopped", "were stopped"],
-  well: ["is well", "are well"],
+  maintenance: ["is in maintenance", "are in maintenance"], well: ["is well", "are well"],
 };
-const SIGN = { outage: "no", now: "critical", soon: "warning", unseen: "unknown", busy: "busy", rest: "off", well: "yes" };
+const SIGN = { outage: "no", now: "critical", soon: "warning", unseen: "unknown", maintenance: "warning", busy: "busy", rest: "off", well: "yes" };
 const collator = new Intl.Collator("en", { numeric: true });
 
 const box = document.createElement("ul");

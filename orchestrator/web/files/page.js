@@ -8,7 +8,7 @@ import { icon, sign } from "./signs.js";
 import { clock, moment, utc, zone } from "./words.js";
 
 const SILENT = 12; // seconds without a word after which the page says that it is old
-const page = { rows: new Map(), seen: {}, name: "", wanted: "", heard: 0, heardAt: 0, ahead: 0, lost: true, complete: false, filter: "", opened: new Set() };
+const page = { rows: new Map(), seen: {}, name: "", wanted: "", heard: 0, heardAt: 0, ahead: 0, lost: true, loggedOut: false, complete: false, filter: "", opened: new Set() };
 const top = document.getElementById("top");
 const main = document.getElementById("main");
 const said = document.getElementById("said");
@@ -32,12 +32,18 @@ function listen() {
   source?.close();
   page.seen = {};
   page.wanted = asked();
+  page.complete = false;
   page.opened.clear();
   known = null;
   source = new EventSource(page.wanted ? `events?cluster=${encodeURIComponent(page.wanted)}` : "events");
+  let unconfirmed = new Set(); // rows from before this connection
+  let paused = false;
   source.addEventListener("clusters", (event) => {
     const { rows, gone } = JSON.parse(event.data);
-    for (const row of rows) page.rows.set(row.name, row);
+    for (const row of rows) {
+      page.rows.set(row.name, row);
+      unconfirmed.delete(row.name);
+    }
     for (const name of gone) page.rows.delete(name);
     heard();
   });
@@ -48,14 +54,20 @@ function listen() {
   source.addEventListener("now", (event) => {
     page.ahead = Number(event.data) - Date.now() / 1000;
     page.complete = true; // it comes last
+    for (const name of unconfirmed) page.rows.delete(name);
+    unconfirmed.clear();
     heard();
   });
-  source.onopen = () => { // all of them come again
-    page.rows.clear();
-    page.complete = false;
-  };
+  source.addEventListener("pause", () => { paused = true; });
+  source.addEventListener("logged-out", () => {
+    source.close();
+    Object.assign(page, { loggedOut: true, rows: new Map(), seen: {} });
+    later();
+  });
+  source.onopen = () => { unconfirmed = new Set(page.rows.keys()); }; // all of them come again
   source.onerror = () => {
-    page.lost = true;
+    page.lost = !paused;
+    paused = false;
     later();
     if (source.readyState === EventSource.CLOSED) setTimeout(listen, 2000); // a refusal is final for the browser, not for us
   };
@@ -79,12 +91,13 @@ function later() {
 
 function render() {
   waiting = 0;
+  if (page.loggedOut) return drawLoggedOut();
   const old = page.lost || silent() > SILENT;
   const only = page.wanted || page.rows.size === 1;
   drawTop(old, only);
   document.body.classList.toggle("old", old);
   if (only && page.seen.head) {
-    draw(main, cluster(page, { now: now(), began: page.seen.head.began, copy, open, unfold }));
+    draw(main, cluster(page, { now: now(), copy, open, unfold }));
     readOut(page.seen.alarms ?? []);
   } else if (!only && page.rows.size) {
     draw(main, list(page, now(), (text) => { page.filter = text; later(); }));
@@ -95,6 +108,13 @@ function render() {
   const need = only ? page.seen.head?.need : [...page.rows.values()].map((row) => row.need).sort(byNeed)[0];
   const outage = only ? page.seen.head?.trouble === "outage" : [...page.rows.values()].some((row) => row.trouble === "outage");
   tab(old ? "unseen" : outage ? "outage" : need, only ? page.seen.head?.name : `${page.rows.size} clusters`);
+}
+
+function drawLoggedOut() {
+  draw(top);
+  draw(main, unwatched("The password has changed", "Load this page again, and log in with the new password."));
+  drawMachine(page.seen);
+  tab("unseen");
 }
 
 function drawTop(old, only) {
@@ -110,13 +130,13 @@ function drawTop(old, only) {
 }
 
 const byNeed = (one, other) => ORDER.indexOf(one) - ORDER.indexOf(other);
-const TITLES = { outage: "outage", now: "needs you now", soon: "needs you soon", unseen: "not seen", busy: "moving", rest: "stopped", well: "all is well" };
+const TITLES = { outage: "outage", now: "needs you now", soon: "needs you soon", unseen: "not seen", maintenance: "in maintenance", busy: "moving", rest: "stopped", well: "all is well" };
 
 function tab(need, name) {
   const title = `${name ?? "orchestrate"}: ${TITLES[need] ?? "waiting"}`;
   if (document.title === title) return;
   document.title = title;
-  document.querySelector("link[rel=icon]").href = icon(need === "outage" ? "now" : need);
+  document.querySelector("link[rel=icon]").href = icon({ outage: "now", maintenance: "soon" }[need] ?? need);
 }
 
 /** Alarms are read out when they come and go, and nothing else is. */
@@ -133,15 +153,16 @@ function readOut(alarms) {
 async function copy(event) {
   const button = event.currentTarget;
   const text = button.querySelector("code").textContent;
+  const label = button.querySelector(".copy").dataset;
   try {
     await navigator.clipboard.writeText(text);
-    button.dataset.copied = "Copied";
+    label.copied = "Copied";
   } catch { // no clipboard without TLS, or it is forbidden: mark it, and leave Ctrl-C to the reader
     getSelection().selectAllChildren(button.querySelector("code"));
-    button.dataset.copied = "Selected";
+    label.copied = "Selected";
   }
-  said.textContent = `${button.dataset.copied}: ${text}`;
-  setTimeout(() => delete button.dataset.copied, 1600);
+  said.textContent = `${label.copied}: ${text}`;
+  setTimeout(() => delete label.copied, 1600);
 }
 
 function open(machine) {

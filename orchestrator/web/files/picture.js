@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import { sign } from "./signs.js";
-import { size, span, timeLeft } from "./words.js";
+import { lasting, size, span, timeLeft } from "./words.js";
 
 export function picture(nodes, resources, page, tools) {
   const places = new Map(nodes.map((node, place) => [node.name, place * 2 + 1]));
@@ -29,10 +29,11 @@ const SHUT_OUT_WORDS = { ...WORDS, Fencing: "not reachable", Fenced: "shut out" 
 
 function machine(node, tools) {
   const kind = heard(node) ? "well" : node.off ? "off" : "bad";
+  const since = node.state === "Reachable" ? node.booted : node.since;
   return [
     h("h2", {}, h("button", { type: "button", class: "machine", onclick: () => tools.open(node.machine) }, node.name)),
     h("p", { class: "state" }, sign(kind), node.silent_since ? h("span", {}, `has not answered for ${span(tools.now - node.silent_since)}`) : h("span", {}, (node.loser_keeps_power ? SHUT_OUT_WORDS : WORDS)[node.state] ?? node.state,
-      node.since && ` for ${span(tools.now - node.since)}`,
+      since && ` for ${span(tools.now - since)}`,
       node.load !== null && h("span", { class: "load" }, `load ${node.load.toFixed(1)} on ${node.cores} ${node.cores === 1 ? "core" : "cores"}`))),
     !node.seen && node.why && h("p", { class: "why" }, node.why),
     node.maintenance && h("p", { class: "why" }, `Maintenance: ${node.maintenance}`),
@@ -50,7 +51,7 @@ function service(node, tools) {
     h("ul", {}, node.serves.map((one) => h("li", { key: `${one.how} ${one.name}` }, h("b", {}, one.name), one.place !== one.name && h("span", {}, one.place)))),
     node.addresses && h("p", { class: "addresses" }, node.addresses.length ? ["has ", h("b", {}, node.addresses.join(", "))] : "has no address"),
     h("p", {}, node.serving
-      ? `served ${node.serving_since ? `for ${node.serving_since === tools.began ? "more than " : ""}${span(tools.now - node.serving_since)}` : "here"}${clients}`
+      ? `served ${node.serving_since ? lasting(node.serving_since, tools.now) : "here"}${clients}`
       : node.seen || node.off ? "not served here" : "not known whether it is served here"));
 }
 

@@ -13,17 +13,19 @@ export function room({ room: readings = [], versions }, now) {
     h("h2", { id: "room" }, "Room"),
     h("p", {}, `${reach} cluster.toml asks for ${span(versions.wanted_seconds)}.${stop}`),
     readings.length > 1 && h("div", { class: "plots" },
-      plot("Used", readings.map(([at, used]) => [at, used]), most((one) => one[2]), (bytes) => size(bytes / 1024), now),
+      plot("Used", readings.map(([at, used]) => [at, used]), most((one) => one[2]), (bytes) => size(bytes / 1024), now, (top) => ` of ${top}`),
       plot("Reach of the versions", readings.map(([at, , , oldest]) => [at, at - oldest]),
-        Math.max(versions.wanted_seconds, most((one) => one[0] - one[3])), span, now)));
+        versions.wanted_seconds, span, now, (wanted) => ` (asked for: ${wanted})`)));
 }
 
-function plot(title, points, top, words, now) {
+/** `mark`: what the values are compared with. `beside`: makes the words that say so. */
+function plot(title, points, mark, words, now, beside) {
+  const top = Math.max(mark, ...points.map(([, one]) => one));
   const [[first], [last, value]] = [points[0], points.at(-1)];
   const line = points.map(([at, one]) => `${(100 * (at - first) / (last - first)).toFixed(1)},${(100 - 100 * one / top).toFixed(1)}`).join(" ");
   const when = (at) => (now - first > 2 * 86400 ? day(at) : moment(at, now));
   return h("figure", { key: title },
-    h("figcaption", {}, h("b", {}, title), ` ${words(value)} of ${words(top)}`),
+    h("figcaption", {}, h("b", {}, title), ` ${words(value)}${beside(words(mark))}`),
     h("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none", role: "img", "aria-label": `${title}: from ${words(points[0][1])} to ${words(value)}` },
       h("polygon", { points: `0,100 ${line} 100,100` }), h("polyline", { points: line })),
     h("p", {}, h("span", {}, when(first)), h("span", {}, when(last))));

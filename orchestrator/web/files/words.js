@@ -21,6 +21,9 @@ export function span(seconds) {
   return `${Math.max(0, Math.floor(seconds))}${S}s`;
 }
 
+/** For how long something has been so. `or_earlier`: its beginning was not seen. */
+export const lasting = ({ at, or_earlier: longer }, now) => `for ${longer ? "more than " : ""}${span(now - at)}`;
+
 /** Seconds in two units at most, such as "3 days 4 h". */
 export function timeLeft(seconds) {
   if (seconds < 120) return span(seconds);

@@ -206,18 +206,23 @@ def describe_actors(incident: Incident) -> str:
     return " ".join(one for one in dict.fromkeys((*said, *typed[:3], *repaired)) if one != cause)
 
 
+def _name_of_kind(deed: Deed) -> str:
+    """Return a name that is the same for steps which are told together."""
+    return deed.step.history_words[0].replace("{do}", deed.step.plain_kind)
+
+
 def _summarize_steps(host: str, steps: list[Deed]) -> str:
     """Summarize a supervisor's steps in one sentence, with one clause for each kind of step."""
     kinds: dict[str, list[Deed]] = {}
     for one in steps:
-        kinds.setdefault(one.step.kind.value, []).append(one)
+        kinds.setdefault(_name_of_kind(one), []).append(one)
     clauses = []
     for run in kinds.values():
         names = list(dict.fromkeys(one.step.plain_subject for one in run))
         about = (
             list_names(names) if len(names) <= 2 else f"{len(names)} {'parts' if run[0].step.of_layer else 'resources'}"
         )
-        words = run[0].step.kind.history_words[0]
+        words = run[0].step.history_words[0]
         clauses.append(words.format(do=run[0].step.plain_kind, about=about, node=list_names(one.node for one in run)))
     return f"The supervisor on {host} {list_names(clauses)}."
 
@@ -313,7 +318,7 @@ def _describe_node_changes(old: Condition, new: Condition) -> Iterator[str]:
 
 def _deed_events(deeds: Iterable[Deed]) -> Iterator[Event]:
     """Yield the events for these deeds. Steps of one kind that follow each other on one node are one line."""
-    for _, group in groupby(deeds, lambda one: (one.what, one.by, one.node, one.step.kind.value)):
+    for _, group in groupby(deeds, lambda one: (one.what, one.by, one.node, _name_of_kind(one))):
         run = list(group)
         if run[0].what in (DeedKind.STEP, DeedKind.FAILED_STEP):
             yield Event(run[0].at, _describe_steps(run))
@@ -323,7 +328,7 @@ def _deed_events(deeds: Iterable[Deed]) -> Iterator[Event]:
 
 def _describe_steps(steps: list[Deed]) -> str:
     first = steps[0]
-    do, failed = first.step.kind, first.what is DeedKind.FAILED_STEP
+    do, failed = first.step, first.what is DeedKind.FAILED_STEP
     names = (one.step.plain_subject for one in steps)
     words = do.history_words[failed].format(do=first.step.plain_kind, about=list_names(names), node=first.node)
     again = len(steps) // len({one.about for one in steps})

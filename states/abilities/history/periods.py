@@ -224,7 +224,9 @@ def _judge_unserved_run(run: list[Period], before: Condition | None, after: Cond
     seen = [one.condition.served for one in run if one.condition is not None]
     moved = before is not None and after is not None and not set(before.nodes) & set(after.nodes)
     outage = bool({Served.NO, Served.PARTLY} & set(seen)) or (moved and bool(seen))
-    outage = outage or (after is None and seen[-1:] == [Served.LOST])
+    last = next((one.condition for one in reversed(run) if one.condition is not None), None)
+    # if several nodes are lost, the supervisor may only have lost its own network
+    outage = outage or (after is None and last is not None and last.served is Served.LOST and len(last.lost) < 2)
     if moved and not seen and run[0].cut and run[0].seconds <= RESTART_SECONDS and _has_lost_servers(before, after):
         return [evolve(one, service=Service.OUTAGE) for one in run]  # the supervisor has died with the node that served
 

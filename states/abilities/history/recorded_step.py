@@ -9,6 +9,8 @@ from states.model.layer_names import plain_name
 from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
 
+RECOVERY_WORDS = ("worked on the split brain of {about} on {node}", "work on the split brain of {about} on {node}")
+
 
 class RecordedStep(NamedTuple):
     """A step, as far as its key describes it. `subject`: its layer, else its resource."""
@@ -20,7 +22,12 @@ class RecordedStep(NamedTuple):
     @property
     def plain_kind(self) -> str:
         """The kind of the step, as a user reads it."""
-        return f'the step "{self.kind.plain_name}"' if self.kind.plain_name else self.kind.value
+        return f'the step "{self.kind.words}"'
+
+    @property
+    def history_words(self) -> tuple[str, str]:
+        """What was done, and what could not be done. The steps around a recovery's discard are told as one."""
+        return RECOVERY_WORDS if self.kind.of_recovery else self.kind.history_words
 
     @property
     def plain_subject(self) -> str:

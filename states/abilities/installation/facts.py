@@ -78,6 +78,7 @@ class Installation:
     settings_digest: str = ""  # of the cluster.toml that its supervisor has
     rehearsal: Rehearsal | None = None  # None if its supervisor makes none
     program_digest: str = ""  # of the program that it has
+    supervisor_pid: str = ""
 
 
 def logins_digest(logins: Iterable[NodeLogin]) -> str:

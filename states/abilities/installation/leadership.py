@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from attrs import evolve
 
+from states.abilities.installation.facts import Installed
 from states.diagnosis.formatting import join_with_and
 from states.model.facts import ClusterFacts
 from states.model.remedy import UP, Advice
@@ -63,9 +64,20 @@ def leader_to_replace(facts: ClusterFacts, host: str, digest: str) -> Supervisor
     return leader if better and leader.digest == digest else None
 
 
+def _was_restarted(facts: ClusterFacts, leader: SupervisorIdentity | None, digest: str) -> bool:
+    """Whether a new process has replaced this leader with another cluster.toml, so that only its lock is left."""
+    if leader is None or leader.digest in ("", digest):
+        return False
+    found = next((node.installation for node in facts.nodes if node.name == leader.host), None)
+    return found is not None and found.settings is Installed.SAME and found.supervisor_pid not in ("", leader.pid)
+
+
 def supervisor_status_of_nodes(facts: ClusterFacts, digest: str) -> SupervisorStatus:
     """Whether a supervisor watches. `digest`: of the asker's cluster.toml."""
-    found = describe_supervisor_status([node.watcher for node in facts.nodes if node.reachable], digest)
+    watchers = (node.watcher for node in facts.nodes if node.reachable)
+    found = describe_supervisor_status(
+        [None if _was_restarted(facts, one, digest) else one for one in watchers], digest
+    )
     own = [node.name for node in facts.nodes if node.installation is not None and node.installation.supervisor_runs]
     if own and not found.watched:
         return SupervisorStatus(

@@ -8,7 +8,7 @@ from states.abilities.ransomware.incident import Incident, distinct_incidents
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
 
-RANSOMWARE = ProblemKind("ransomware", Severity.CRITICAL, comes_first=True, is_private=True, fails_status=True)
+RANSOMWARE = ProblemKind("ransomware", Severity.CRITICAL, comes_first=True, is_private=True)
 SHOW, END = orchestrate_command("ransomware"), orchestrate_command("ransomware", "end")
 
 

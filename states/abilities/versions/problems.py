@@ -18,7 +18,7 @@ from states.model.size_format import format_size
 THIN_POOL_FULL = ProblemKind("thin-pool-full", Severity.WARNING)
 THIN_POOL_SMALL = ProblemKind("thin-pool-small", Severity.NOTICE)
 THIN_POOL_INACTIVE = ProblemKind("thin-pool-inactive", Severity.WARNING, comes_first=True)
-WRITES_STOPPED = ProblemKind("writes-stopped", Severity.CRITICAL, comes_first=True, is_private=True, fails_status=True)
+WRITES_STOPPED = ProblemKind("writes-stopped", Severity.CRITICAL, comes_first=True, is_private=True)
 AUDIT_FAILED = ProblemKind("audit-failed", Severity.WARNING)
 VERSIONS_LOST = ProblemKind("versions-lost", Severity.WARNING)
 VERSIONS_UNGUARDED = ProblemKind("versions-unguarded", Severity.WARNING)
