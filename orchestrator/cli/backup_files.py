@@ -28,11 +28,12 @@ from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.account_commands import align_columns
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config
-from orchestrator.cli.invocation import carry_out_job
+from orchestrator.cli.invocation import carry_out_job, note_complete_restore
 from orchestrator.cli.moments import FORMS, Moment
 from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, StepFailedError
+from states.model.job import JobKind
 from states.model.size_format import format_size
 
 SOMETHING_TO_DO = 10
@@ -154,6 +155,8 @@ def restore_files(
             confirm_or_abort(f"{'Change' if plan.overwrites else 'Restore'} {things}, and write {size}?")
         with progress_bars() as progress:
             changes = carry_out_job(obj, config, partial(plan.carry_out, show=partial(progress, "restoring")))
+    elif not only_plan and "failed" not in changes["counts"]:
+        note_complete_restore(obj, config, JobKind.BACKUP_RESTORE, plan.arguments, plan.facts)
     if as_json:
         at = {"at": round(seconds_of(plan.time)), "backup": plan.time}
         click.echo(json.dumps({"done": not only_plan, **at, **_changes_to_json(changes)}))

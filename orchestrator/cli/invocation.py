@@ -16,8 +16,11 @@ from orchestrator.cli.common import connect_to_nodes, journal_path, new_holder_a
 from orchestrator.config.sections import Config
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.render.progress_screen import ProgressScreen
-from orchestrator.run.job import JobSite
+from orchestrator.run.job import JobSite, end_finished_restores
 from orchestrator.run.journal import Journal, close_unfinished_steps
+from states.model.facts import ClusterFacts
+from states.model.job import JobKind
+from states.rules.jobs import seen_job
 
 Result = TypeVar("Result")
 
@@ -60,3 +63,11 @@ def carry_out_job(
 
     with open_invocation(obj, config, quiet=quiet) as typed:
         return anyio.run(run, typed)
+
+
+def note_complete_restore(
+    obj: dict[str, Path | None], config: Config, kind: JobKind, arguments: tuple[str, ...], facts: ClusterFacts
+) -> None:
+    """Note that a restore with these arguments has nothing left to do, in case that one was interrupted."""
+    if seen_job(facts, kind) is not None:
+        carry_out_job(obj, config, partial(end_finished_restores, kind=kind, arguments=arguments, facts=facts))

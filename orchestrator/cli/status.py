@@ -57,7 +57,7 @@ from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer
 from states.planning.next_step_advice import next_step
-from states.rules.jobs import seen_jobs
+from states.rules.jobs import unfinished_jobs
 from states.rules.other_cluster_managers import find_resource_manager
 from states.watch.state_colours import shown_state
 
@@ -380,7 +380,7 @@ def status_to_json(
             for one in cluster_health(config, facts, probed).alarms
         ],
         "room": {one.name: {"node": one.node, **asdict(one.room)} for one in file_system_rooms(goal, facts)},
-        **({"jobs": jobs} if (jobs := list(map(job_to_json, seen_jobs(facts)))) else {}),
+        **({"jobs": jobs} if (jobs := list(map(job_to_json, unfinished_jobs(facts)))) else {}),
         **({"last_success": successes} if (successes := last_successes(facts)) else {}),
         **({"symptoms": [finding_to_json(one, config.path) for one in probed]} if probed else {}),
         "advice": advice,

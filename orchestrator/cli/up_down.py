@@ -44,6 +44,7 @@ from states.abilities.backup.record import JobOnNode
 from states.abilities.rehearsal.problems import rehearsal_problems
 from states.abilities.versions.layout import BackingVolume, describe_conversion
 from states.abilities.versions.problems import CONVERT_FLAG
+from states.health.interrupted_restore import interrupted_restore_problems
 from states.health.resync_summary import running_resyncs
 from states.health.serving_summary import ServingState, summarize_serving
 from states.model.facts import ClusterFacts
@@ -52,6 +53,7 @@ from states.model.goal import GoalReached, Refused
 from states.model.service_checks import failed_check_advice
 from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
+from states.rules.jobs import GIVE_UP_FLAG
 from states.rules.stale_copy import RISK_FLAG
 
 NOTHING_NEW = Introduction({})
@@ -72,6 +74,7 @@ NOTHING_NEW = Introduction({})
     REPLACE_FLAG, is_flag=True, help="With on_nodes: also replace somebody else's cluster.toml, or a newer release."
 )
 @click.option(CONVERT_FLAG, is_flag=True, help="For [versions]: put the volumes into thin pools, and do not ask.")
+@click.option(GIVE_UP_FLAG, is_flag=True, help="Forget the restores that were interrupted. The files stay as they are.")
 @click.option("--no-wait", is_flag=True, help="Return when clients can begin, even if a disk is still being copied.")
 @click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
@@ -84,6 +87,7 @@ def up(
     risks: bool,
     replace_config: bool,
     convert_volumes: bool,
+    give_up_restores: bool,
     no_wait: bool,
     as_json: bool,
     quiet: bool,
@@ -101,6 +105,7 @@ def up(
         config.build_goal(Direction.UP, apply_config, degraded=degraded),
         risks_old_data=risks,
         replaces_config=replace_config,
+        gives_up_restores=give_up_restores,
     )
     with open_invocation(obj, config, quiet=quiet) as typed:
         owner = _OwnerAtTerminal(config, may_ask=not as_json and sys.stdin.isatty(), quiet=quiet)
@@ -226,7 +231,8 @@ def print_run_outcome(
         print_wrapped(make_console(sys.stderr), f"warning: {warning}")
     if quiet:
         return
-    if not sent and not copying and not any(rehearsal_problems(facts)) and failed_check_advice(facts) is None:
+    problems = (*rehearsal_problems(facts), *interrupted_restore_problems(facts))
+    if not sent and not copying and not problems and failed_check_advice(facts) is None:
         click.echo(f"Nothing to do: everything {'runs' if reached.warnings else 'is as it should be'}.")
     brief = bool(config.service or config.samba.addresses)
     has_stack = bool(config.service or config.filesystem) and not config.cluster.uses_cman

@@ -35,7 +35,7 @@ from orchestrator.abilities.versions.take import TakenVersion, take_version
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config, wall_clock
-from orchestrator.cli.invocation import carry_out_job
+from orchestrator.cli.invocation import carry_out_job, note_complete_restore
 from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
@@ -45,8 +45,10 @@ from orchestrator.run.job import JobSite
 from orchestrator.text.sanitize import sanitize_text
 from states.abilities.versions.problems import GuardReport
 from states.abilities.versions.room import PoolUse, Room, Snapshots
-from states.abilities.versions.take import refuse_restore_without_room
+from states.abilities.versions.take import refuse_restore_without_inodes, refuse_restore_without_room
+from states.model.job import JobKind
 from states.model.size_format import format_size
+from states.rules.jobs import time_of_unfinished_restore
 
 SOMETHING_TO_DO = 10
 SHOWN_NAMES = 10
@@ -233,10 +235,19 @@ def _last_version_before_deletion(pair: VersionedPair, source: PathInMount, rows
 
 
 async def _find_source(
-    pair: VersionedPair, source: PathInMount, typed: str, time: str | None
+    pair: VersionedPair, source: PathInMount, to: PathInMount | None, typed: str, time: str | None
 ) -> tuple[PathInMount, int]:
     """Return the path as the server spells it, and the version to restore it from. Raises ConfigError."""
     spelled, rows = await pair.history_of(source)
+    unfinished = time_of_unfinished_restore(pair.facts, JobKind.RESTORE, spelled.typed, (to or spelled).typed)
+    if time is None and unfinished:
+        time = unfinished
+        if not versions_of(pair.versions, time):
+            raise ConfigError(
+                f"the restore that was interrupted read the version of {time}, which is gone or on a node that cannot "
+                f"be asked.\n  Name another one with --at TIME. To list them: orchestrate versions list"
+            )
+        click.echo("This continues the restore that was interrupted.", err=True)
     at = version_at(pair.versions, time) if time else _last_version_before_deletion(pair, spelled, rows, typed)
     for line in _not_asked_lines(pair):
         click.echo(f"warning: {line}", err=True)
@@ -255,7 +266,17 @@ def _check_target(source: PathInMount, target: PathInMount, *, delete: bool) -> 
         )
 
 
+def _check_request(source: PathInMount, to: PathInMount | None, time: str | None, *, delete: bool) -> None:
+    """Raise ConfigError for a mistake that shows before the nodes are asked."""
+    if to is not None:
+        _check_target(source, to, delete=delete)
+    if time is not None:
+        parse_time(time)
+
+
 def _require_room_or_warn(pair: VersionedPair, request: RestoreRequest, changes: dict[str, Any]) -> None:
+    if refused := refuse_restore_without_inodes(changes.get("new_inodes", 0), changes.get("free_inodes")):
+        raise RefusedError(refused)
     if request.discards:
         later = sum(at > request.at for at in pair.versions)
         click.echo(f"What is overwritten is lost. Later versions that are deleted: {later}", err=True)
@@ -263,6 +284,12 @@ def _require_room_or_warn(pair: VersionedPair, request: RestoreRequest, changes:
         pair.reports.values(), changes["written_bytes"], request.at, destroys=destroys(changes)
     ):
         raise RefusedError(refused)
+
+
+def _confirm_restore(count: int, changes: dict[str, Any]) -> None:
+    things = "1 file or folder" if count == 1 else f"{count} files and folders"
+    verb = "Change" if destroys(changes) else "Restore"
+    confirm_or_abort(f"{verb} {things}, and write {format_size(changes['written_bytes'] / 1024)}?")
 
 
 def lines_of_changes(changes: dict[str, Any], headings: Mapping[str, str]) -> Iterable[str]:
@@ -338,14 +365,11 @@ def restore(
     paths stay as they are. If the command is interrupted, type it again: it continues."""
     config, settings = read_versions_config(obj)
     source, target = parse_path(config, path), parse_path(config, path if to is None else to)
-    if to is not None:
-        _check_target(source, target, delete=delete)
-    if time is not None:
-        parse_time(time)  # a mistake is reported before the nodes are asked
+    _check_request(source, None if to is None else target, time, delete=delete)
 
     async def compare() -> tuple[VersionedPair, RestoreRequest, dict[str, Any]]:
         async with open_pair(config) as pair:
-            spelled, at = await _find_source(pair, source, path, time)
+            spelled, at = await _find_source(pair, source, None if to is None else target, path, time)
             request = RestoreRequest(spelled, spelled if to is None else target, at, delete, discard_newer, with_hidden)
             return pair, request, await run_with_busy_notice("comparing the files", partial(request.compare, pair))
 
@@ -360,12 +384,12 @@ def restore(
         _require_room_or_warn(pair, request, changes)
     if count and not only_plan:
         if not yes:
-            things = "1 file or folder" if count == 1 else f"{count} files and folders"
-            verb = "Change" if destroys(changes) else "Restore"
-            confirm_or_abort(f"{verb} {things}, and write {format_size(changes['written_bytes'] / 1024)}?")
+            _confirm_restore(count, changes)
         with progress_bars(in_bytes=False) as progress:
             copy_back = partial(request.carry_out, settings=settings, plan=changes, show=partial(progress, "restoring"))
             changes = carry_out_job(obj, config, copy_back)
+    elif not only_plan and FAILED not in changes["counts"]:
+        note_complete_restore(obj, config, JobKind.RESTORE, request.arguments, pair.facts)
     if as_json:
         click.echo(json.dumps({"done": not only_plan, "at": at, **changes_to_json(changes)}))
     elif not count:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from typing import Any
 
 from attrs import asdict
 
@@ -21,8 +22,12 @@ LATEST_SECONDS = 10**11
 
 def job_to_record(job: Job) -> str:
     """Return the JSON of a record. The holder stands before it, where a shell can read it."""
-    fields = asdict(job) | {"kind": job.kind.value}
-    return json.dumps({name: value for name, value in fields.items() if name != "holder" and value not in ("", ())})
+    return json.dumps(_record_fields(job))
+
+
+def _record_fields(job: Job) -> dict[str, object]:
+    fields = asdict(job) | {"kind": job.kind.value, "earlier": tuple(map(_record_fields, job.earlier))}
+    return {name: value for name, value in fields.items() if name != "holder" and value not in ("", ())}
 
 
 def parse_jobs(sections: OutputSections, boot_id: str, uptime: float) -> tuple[JobRecord, ...]:
@@ -40,28 +45,36 @@ def parse_jobs(sections: OutputSections, boot_id: str, uptime: float) -> tuple[J
     return tuple(records)
 
 
+def _job_from_fields(holder: str, found: dict[str, Any]) -> Job:
+    return Job(
+        JobKind(found["kind"]),
+        holder,
+        since=int(found["since"]),
+        is_left_to_node=bool(found["is_left_to_node"]),
+        by=_text(found["by"]),
+        node=_text(found["node"]),
+        stage=_text(found.get("stage", "")),
+        doing=_text(found["doing"]),
+        boot_id=_text(found.get("boot_id", "")),
+        resource=_text(found.get("resource", "")),
+        nodes=tuple(map(_text, found.get("nodes", ()))),
+        arguments=tuple(map(_text, found.get("arguments", ()))),
+        services=tuple(map(_text, found.get("services", ()))),
+        earlier=tuple(_job_from_fields(holder, one) for one in found.get("earlier", ())),
+    )
+
+
 def _job_from_record(holder: str, text: str) -> Job | None:
     try:
-        found = json.loads(text)
-        job = Job(
-            JobKind(found["kind"]),
-            holder,
-            since=int(found["since"]),
-            is_left_to_node=bool(found["is_left_to_node"]),
-            by=_text(found["by"]),
-            node=_text(found["node"]),
-            stage=_text(found.get("stage", "")),
-            doing=_text(found["doing"]),
-            boot_id=_text(found.get("boot_id", "")),
-            resource=_text(found.get("resource", "")),
-            nodes=tuple(map(_text, found.get("nodes", ()))),
-            arguments=tuple(map(_text, found.get("arguments", ()))),
-            services=tuple(map(_text, found.get("services", ()))),
-        )
+        job = _job_from_fields(holder, json.loads(text))
     except (KeyError, TypeError, ValueError, OverflowError):
         return None
+    return job if all(map(_is_plausible, (job, *job.earlier))) else None
+
+
+def _is_plausible(job: Job) -> bool:
     has_its_turn = job.node in job.nodes or not (job.nodes or job.kind in ROLLING_KINDS)
-    return job if has_its_turn and 0 <= job.since < LATEST_SECONDS else None
+    return has_its_turn and 0 <= job.since < LATEST_SECONDS
 
 
 def _text(value: object) -> str:

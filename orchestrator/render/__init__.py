@@ -37,6 +37,7 @@ from states.diagnosis.formatting import describe_awaited_event
 from states.health.alarms import is_lowest_faulty_layer
 from states.health.assessment import Assessment
 from states.health.data_safety import CopiesState
+from states.health.interrupted_restore import RESTORE_INTERRUPTED
 from states.health.last_tests import failed_drill_problems
 from states.health.problem_kinds import KINDS_OF_STATES, UNGUARDED
 from states.health.room import FileSystemRoom, file_system_rooms
@@ -65,7 +66,7 @@ from states.model.supervisor_status import SupervisorStatus
 from states.planning.next_step_advice import next_step
 from states.planning.plan import Plan
 from states.rules.config_safety_rules import find_unusable_definition
-from states.rules.jobs import seen_job, seen_jobs
+from states.rules.jobs import advice_to_give_up, seen_job, unfinished_jobs
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.supervisor_limits import TAKEN_DOWN, refuse_node_in_maintenance
 from states.watch.state_colours import (
@@ -256,10 +257,10 @@ def _print_fences(facts: ClusterFacts, out: Console) -> None:
 
 
 def _print_jobs(facts: ClusterFacts, out: Console) -> None:
-    for seen in seen_jobs(facts):
+    for seen in unfinished_jobs(facts):
         print_wrapped(out, describe_job(seen), "bold yellow")
         if not seen.runs and seen.advice.command != UP and seen.job.kind not in ROLLING_KINDS:  # else the next step
-            print_wrapped(out, f"    {seen.advice}\n    to give it up: orchestrate up")
+            print_wrapped(out, f"    {seen.advice}\n    {advice_to_give_up(seen.job)}")
 
 
 def _print_room(rooms: Iterable[FileSystemRoom], out: Console) -> None:
@@ -539,7 +540,7 @@ def print_problems_of_status(alarms: Iterable[Problem], probed: Iterable[Problem
     out = make_console(stream)
     for one in worst_first((*alarms, *probed)):
         if one.severity is not Severity.NOTICE:
-            _print_problem(one, out, whole=one.kind not in KINDS_OF_STATES)
+            _print_problem(one, out, whole=one.kind not in (*KINDS_OF_STATES, RESTORE_INTERRUPTED))
 
 
 def _print_problem(one: Problem, out: Console, *, whole: bool = True) -> None:

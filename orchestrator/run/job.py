@@ -28,7 +28,7 @@ from states.model.goal import Step
 from states.model.job import Job, JobKind
 from states.model.state_enums import Direction
 from states.model.state_table import Row, choose_row
-from states.rules.jobs import last_job_number
+from states.rules.jobs import does_work_of, last_job_number, restores_left_by, with_earlier_restores
 
 Result = TypeVar("Result")
 
@@ -73,13 +73,15 @@ class RowWork(NamedTuple):
 class RunningJob:
     """A job between its first record and its last. `facts`: the newest that it has; the rules judge them, and the nodes
     that have answered get the records. `resource`: the one that its steps are about. `leaves_work`: if the job stopped
-    now, somebody would have to finish it, so its record would stay."""
+    now, somebody would have to finish it, so its record would stay. `has_left_files_out`: a restore has reached its
+    end without some files, so it finishes no earlier one."""
 
     site: JobSite
     job: Job
     facts: ClusterFacts
     resource: str
     leaves_work: bool = False
+    has_left_files_out: bool = False
     _number: int = field(default=0, init=False)
     _percent: int | None = field(default=None, init=False)
     _executor: StepExecutor = field(init=False)
@@ -90,8 +92,9 @@ class RunningJob:
 
     async def begin(self) -> None:
         """Write the first record. Raises LeaseHeldError if another job is in the way, and StepFailedError."""
-        transport, job = self.site.remote.transport, self.job
+        transport = self.site.remote.transport
         self.facts = await with_fresh_jobs(transport, self.facts)
+        job = self.job = with_earlier_restores(self.job, self.facts)
         require_no_job(self.facts, job.holder, job)
         self._executor = self.site.begin_run(job.kind.value)
         self._number = last_job_number(self.facts, job.record_name) + 1
@@ -137,14 +140,20 @@ class RunningJob:
         await mark_job(self.site.remote.transport, node, "mark_job_alive", self.job, *words)
 
     async def end(self, how: JobEnd, error: OrchestrateError | None) -> None:
-        """End the record, or let it count as interrupted at once. What cannot be written here stays as it is."""
+        """End the record, or let it count as interrupted at once. Earlier restores that are still unfinished get it back.
+        What cannot be written here stays as it is."""
         said = {"said": str(error), "code": error.code} if error else {"said": how.value, "code": 0}
         self.site.journal.write({"run": self._executor.run_id, "kind": "end", **said}, note=True)
         if self.job.is_left_to_node or (self.leaves_work and how is not JobEnd.DONE):
             await ask_each(self._nodes, partial(self._mark_alive, seconds=0))
             return
+        is_done = how is JobEnd.DONE and not self.has_left_files_out
+        left = restores_left_by(self.job) if is_done else self.job.earlier
+        job = evolve(left[-1], earlier=left[:-1]) if left else self.job
         with suppress(OrchestrateError):  # `status` shows a record that has stayed
-            await write_job_record(self.site.remote.transport, self._nodes, self.job, self._number + 1, has_ended=True)
+            await write_job_record(
+                self.site.remote.transport, self._nodes, job, self._number + 1, has_ended=not left, runs=False
+            )
 
     async def tell_history(self, how: JobEnd) -> None:
         """Add the job to the history on each node. The history is merged from all of them, so one may miss it."""
@@ -187,3 +196,12 @@ async def running_job(
             await running.end(how, error)
             if in_history:
                 await running.tell_history(how)
+
+
+async def end_finished_restores(site: JobSite, kind: JobKind, arguments: tuple[str, ...], facts: ClusterFacts) -> None:
+    """End the interrupted restores of a place at which a comparison has found nothing left to do. Raises as
+    `running_job`."""
+    job = site.new_job(kind, next(node.name for node in facts.nodes if node.reachable), arguments=arguments)
+    if any(does_work_of(job, one) for one in with_earlier_restores(job, facts).earlier):
+        async with running_job(site, job, facts, in_history=False):
+            site.watch.show_message("The restore that was interrupted is complete.")

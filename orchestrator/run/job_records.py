@@ -52,11 +52,11 @@ async def with_fresh_jobs(transport: Transport, facts: ClusterFacts) -> ClusterF
 
 
 async def write_job_record(
-    transport: Transport, nodes: Iterable[str], job: Job, number: int, *, has_ended: bool = False
+    transport: Transport, nodes: Iterable[str], job: Job, number: int, *, has_ended: bool = False, runs: bool = True
 ) -> None:
     """Give each of these nodes the record with that number. Raises LeaseHeldError if another command was faster, and
     StepFailedError if no node has taken the record."""
-    content = ("-", "", "0") if has_ended else (job.holder, job_to_record(job), str(ALIVE_SECONDS))
+    content = ("-", "", "0") if has_ended else (job.holder, job_to_record(job), str(ALIVE_SECONDS if runs else 0))
     call = ("write_job", job.record_name + SUFFIX, str(number), *content)
 
     async def write(node: str) -> Outcome:

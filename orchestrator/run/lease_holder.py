@@ -35,7 +35,15 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, Refused
 from states.model.state_enums import Direction
-from states.rules.jobs import AskedWork, PairChange, is_given_up_by, last_job_number, seen_jobs
+from states.rules.jobs import (
+    AskedWork,
+    PairChange,
+    SeenJob,
+    is_given_up_by,
+    last_job_number,
+    restores_left_by,
+    seen_jobs,
+)
 from states.rules.node_reachability import SUDO
 from states.rules.supervisor_limits import TAKEN_DOWN
 
@@ -113,8 +121,8 @@ class LeaseHolder:
                 nodes, number = (node.name for node in facts.nodes if node.reachable), last_job_number(facts, name) + 1
                 await write_job_record(self.remote.transport, nodes, job, number, has_ended=True)
                 self.ended_jobs.add(name)
-                interrupted = evolve(seen, has_holder=False)
-                self.watch.show_message(f"{describe_job(interrupted)} This command ends that job; {interrupted.advice}")
+                for one in (SeenJob(ended, False, seen.works, None) for ended in (*restores_left_by(job), job)):
+                    self.watch.show_message(f"{describe_job(one)} This command ends that job; {one.advice}")
 
     async def _try_acquire_on_node(self, name: str, answers: dict[str, NodeReply], complete: anyio.Event) -> None:
         """Ask one node. Then renew its lease until all have answered, because one that hangs takes longer than a lease

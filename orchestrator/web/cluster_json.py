@@ -38,7 +38,7 @@ from states.machines.addresses import recorded_move
 from states.model.facts import ClusterFacts
 from states.model.layer_names import machine_label
 from states.model.problem import Problem, Severity, worst_first
-from states.rules.jobs import seen_jobs
+from states.rules.jobs import unfinished_jobs
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_health import lacks_promised_take_over
 from states.watch.cluster_snapshot import ClusterSnapshot
@@ -218,12 +218,14 @@ def cluster_page_sections(
 
 
 def _without_names(alarm: Problem) -> Problem:
+    if alarm.kind.has_private_advice:
+        alarm = evolve(alarm, advice=STATUS_ADVICE)
     return evolve(alarm, evidence=ONLY_AFTER_LOGIN) if alarm.kind.is_private else alarm
 
 
 def describe_jobs(facts: ClusterFacts) -> str:
     """Return what the page says of the jobs that run or were interrupted."""
-    return " ".join(map(describe_job, seen_jobs(facts)))
+    return " ".join(map(describe_job, unfinished_jobs(facts)))
 
 
 def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness | None) -> Document:

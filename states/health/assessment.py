@@ -15,6 +15,7 @@ from states.abilities.rehearsal.problems import rehearsal_problems
 from states.abilities.repair.plan import RepairPolicies
 from states.health.alarms import cluster_alarms
 from states.health.data_safety import DataSafety, cluster_data_safety
+from states.health.interrupted_restore import interrupted_restore_problems
 from states.health.last_tests import LastTests, failed_drill_problems, last_tests
 from states.health.serving_summary import ServingSummary, summarize_serving
 from states.health.take_over_readiness import TakeOverReadiness, take_over_readiness
@@ -68,6 +69,7 @@ class Assessment:
             *(evolve(one, advice=cut_off or one.advice) for one in rehearsal_problems(self.facts, self.excused)),
             *self.goal.arbiter.alarms(self.facts, self.excused),
             *failed_drill_problems(self.goal, self.facts),
+            *interrupted_restore_problems(self.facts),
         )
 
     def take_over(self, policies: RepairPolicies | None) -> TakeOverReadiness | None:

@@ -149,6 +149,7 @@ class Goal:
     on_nodes: bool = False  # the nodes with storage run a supervisor each
     hand_over: bool = False  # they stop their layers in order when they shut down
     replaces_config: bool = False  # also a cluster.toml that somebody else has given the nodes
+    gives_up_restores: bool = False  # those that were interrupted
     gives_way: str = ""  # on this node, the layers of `left_alone` are stopped before any layer starts
     empties: str | None = None  # the run only moves the addresses away from this node; "": it only gives them back
 

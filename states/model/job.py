@@ -42,6 +42,8 @@ class JobKind(Enum):
 
 ROLLING_KINDS = frozenset({JobKind.UPDATE, JobKind.RESTART, JobKind.CONVERSION, JobKind.UPGRADE})
 """They stop one node after the other, and share a table and a record."""
+RESTORING_KINDS = frozenset({JobKind.RESTORE, JobKind.BACKUP_RESTORE, JobKind.PUT_BACK})
+"""Only their record shows that files are still missing or half written, so no other command ends it in passing."""
 
 
 @frozen
@@ -63,6 +65,16 @@ class Job:
     resource: str = ""  # if each resource can have such a job at the same time
     services: tuple[str, ...] = ()  # that it has to move back
     is_left_to_node: bool = False  # it ends with its program on the node, and needs its holder no more
+    earlier: tuple[Job, ...] = ()  # unfinished restores whose record it has taken, the oldest first
+
+    def option(self, name: str) -> str:
+        """Return the value of an option among the arguments; "" if it is not there."""
+        return self.arguments[self.arguments.index(name) + 1] if name in self.arguments[:-1] else ""
+
+    @property
+    def target(self) -> str:
+        """The path that a restore writes to, or the archive that is put back."""
+        return self.option("--to") or "".join(self.arguments[:1])
 
     @property
     def record_name(self) -> str:

@@ -65,6 +65,8 @@ class ProblemKind:
     """No look shows it, so the leading supervisor notes it on the nodes for the other outputs."""
     is_private: bool = False
     """Its evidence can name people or files, so the page shows that only after a login."""
+    has_private_advice: bool = False
+    """The same for its command."""
     evidence_is_a_tally: bool = False
     """Its evidence keeps growing for the same cause, so a change of that alone is worth no further alert."""
 

@@ -8,12 +8,13 @@ from attrs import evolve, frozen
 
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal
-from states.model.job import ROLLING_KINDS, Job, JobKind, JobRecord
+from states.model.job import RESTORING_KINDS, ROLLING_KINDS, Job, JobKind, JobRecord
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.state_enums import Direction, Role
 from states.rules.backup import refuse_backup
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
 
+GIVE_UP_FLAG = "--give-up-restores"
 REBOOT_FLAG = "--reboot"
 SEE_WHAT_RUNS = Advice("to see what runs", STATUS)
 
@@ -72,6 +73,11 @@ def advice_to_finish(job: Job) -> Advice:
     return Advice(f"to finish {job.kind.words}", orchestrate_command(*job.kind.command, *job.arguments))
 
 
+def advice_to_give_up(job: Job) -> Advice:
+    """Return the command that ends the record of an interrupted job."""
+    return Advice("to give it up", orchestrate_command("up", *[GIVE_UP_FLAG] * (job.kind in RESTORING_KINDS)))
+
+
 def last_job_number(facts: ClusterFacts, name: str) -> int:
     """Return the number of the newest record of this name; 0 if there is none."""
     return max((record.number for node in facts.nodes for record in node.jobs if record.name == name), default=0)
@@ -93,6 +99,47 @@ def _merge_copies(copies: list[JobRecord]) -> SeenJob | None:
         return None
     alive = [copy for copy in copies if copy.has_holder and copy.job is not None and copy.job.holder == job.holder]
     return SeenJob(job, bool(alive), bool(working), alive[0].percent if alive else None)
+
+
+def unfinished_jobs(facts: ClusterFacts) -> list[SeenJob]:
+    """Return `seen_jobs`, each after the interrupted restores that its record keeps."""
+    return [
+        one
+        for seen in seen_jobs(facts)
+        for one in (*(SeenJob(job, False, False, None) for job in restores_left_by(seen.job)), seen)
+    ]
+
+
+def _path_names(path: str) -> list[str]:
+    share, *names = path.split("/")
+    return [share.casefold(), *names]
+
+
+def does_work_of(job: Job, other: Job) -> bool:
+    """Whether a restore writes to the place of another one, or to a folder above it."""
+    names = _path_names(job.target)
+    return job.kind is other.kind and _path_names(other.target)[: len(names)] == names
+
+
+def restores_left_by(job: Job) -> tuple[Job, ...]:
+    """Return the earlier restores that are still unfinished when this job is done."""
+    return tuple(one for one in job.earlier if not does_work_of(job, one))
+
+
+def with_earlier_restores(job: Job, facts: ClusterFacts) -> Job:
+    """Return a job that begins now, with the unfinished restores whose record it takes."""
+    if job.kind not in {*RESTORING_KINDS, JobKind.UNDO_DAMAGE, JobKind.REBUILD}:
+        return job
+    found = (seen.job for seen in unfinished_jobs(facts) if seen.job.kind is job.kind)
+    return evolve(job, earlier=tuple(evolve(one, earlier=()) for one in found))
+
+
+def time_of_unfinished_restore(facts: ClusterFacts, kind: JobKind, source: str, target: str) -> str:
+    """Return the `--at` of an unfinished restore with these paths; "" if there is none."""
+    for job in (seen.job for seen in reversed(unfinished_jobs(facts)) if seen.job.kind is kind):
+        if [*map(_path_names, (*job.arguments[:1], job.target))] == [_path_names(source), _path_names(target)]:
+            return job.option("--at")
+    return ""
 
 
 def seen_job(facts: ClusterFacts, *kinds: JobKind) -> SeenJob | None:
@@ -136,9 +183,12 @@ def is_in_the_way(seen: SeenJob, facts: ClusterFacts, holder: str, asked: AskedW
 
 def is_given_up_by(goal: Goal, seen: SeenJob, *, has_died: bool) -> bool:
     """Whether a typed run that this job has not kept away ends it. The process of a rolling job may only be asleep, and
-    must not go on with a node that the run starts or stops. Any other job is ended only by a whole `up`."""
+    must not go on with a node that the run starts or stops. Any other job is ended only by a whole `up`, and a restore
+    only if that was asked for, because `up` is also the way to bring a node back."""
     is_interrupted = not seen.works and (has_died or not seen.has_holder)
     is_whole_up = goal.direction is Direction.UP and bool(goal.cluster) and change_of_goal(goal) is PairChange.START
+    if seen.job.kind in RESTORING_KINDS:
+        return is_interrupted and goal.gives_up_restores
     return seen.job.kind in ROLLING_KINDS or (is_interrupted and is_whole_up)
 
 

@@ -53,7 +53,7 @@ class NodePrograms:
     def __init__(self, config):
         self.config, self.done, self.meanwhile = config, [], {}
         self.versions, self.record, self.restored = [OLD_VERSION], BackupRecord(), ""
-        self.incident = INCIDENT
+        self.incident, self.last_plan = INCIDENT, {}
         thin = BackingVolume("", "", "pair/r0", 80 << 20, 0, "pair/pool", 200 << 20, (2, 3, 31), True)
         self.volumes = {node: evolve(thin, node=node) for node in NAMES}
 
@@ -114,6 +114,7 @@ class NodePrograms:
                 "restored": self.restored,
             }
         if call == "plan_restore":
+            self.last_plan = more
             job = {"backup": more["backups"][-1], "is_copy": False, "planned_at": time.time_ns()}
             return {"outcome": "planned", "job": job, "changes": CHANGES, "free_bytes": 9 * GIB}
         if call == "restore_result":

@@ -43,7 +43,7 @@ def test_another_machine_finishes_a_killed_job_or_cleans_up(tmp_path, layout, jo
     on_pair_with_programs(tmp_path, layout, act, supervised=job == "drill")
 
 
-@pytest.mark.parametrize("job", ["restore", "version", "backup"])
+@pytest.mark.parametrize("job", ["version", "backup"])
 @both_layouts
 def test_up_gives_an_interrupted_job_up(tmp_path, layout, job):
     async def act(pair, programs):

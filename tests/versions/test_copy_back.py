@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import shutil
 import struct
@@ -196,3 +197,14 @@ def test_a_save_during_a_restore_is_not_overwritten(old, now, is_roomy, moment, 
         changes = copier.run(*[("share", "deep", "er", "private")] * 2)
     assert changes.listed == [("failed", "share/deep/er/private", "somebody has saved it since the restore began")]
     assert (file.read_text(), list(file.parent.iterdir())) == ("saved meanwhile", [file])
+
+
+def test_a_restore_ends_when_its_command_has_gone(old, now):
+    """Otherwise it would go on unseen, and leave out each name at which it has tried to report its progress."""
+
+    def report(changes):
+        if changes.seen == 5:
+            raise BrokenPipeError(errno.EPIPE, "Broken pipe")
+
+    with opened(str(old), os.O_RDONLY) as old_top, opened(str(now), os.O_RDONLY) as top, pytest.raises(BrokenPipeError):
+        CopyBack(old_top, top, False, Room(), report).run((), ())

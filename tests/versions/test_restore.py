@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import time
 from contextlib import asynccontextmanager
 from datetime import UTC, datetime
@@ -28,10 +29,11 @@ from orchestrator.abilities.versions.pair import VersionedPair
 from orchestrator.abilities.versions.paths import format_time, version_at
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
 from orchestrator.cli import versions as cli
-from orchestrator.errors import ConfigError, StepFailedError
+from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from states.abilities.versions.problems import GuardReport, NamedPool
 from states.abilities.versions.room import DAY_SECONDS as DAY
 from states.abilities.versions.room import PoolUse
+from states.model.facts import ClusterFacts
 from tests.ransomware.files_support import use_records_in
 from tests.support.jobs import UnrecordedJob, site_of
 from tests.support.stack_cluster import loaded
@@ -60,7 +62,7 @@ def office(tmp_path, monkeypatch):
     settings = GuardSettings(guard_settings(config).rules, {}, (VersionedMount("files", str(mount)),))
     commands = on_node.Commands(settings, Mock(mounted_versions=lambda: [AT]))
     pair = Mock(versions=[AT], reports={"nas01": REPORT}, not_asked=[], is_stopped=False, kept=frozenset())
-    pair.serving_node.return_value = "nas01"
+    pair.serving_node.return_value, pair.facts = "nas01", ClusterFacts()
     found = SimpleNamespace(old=version / "a/office", now=mount / "a/office", pair=pair, settings=settings)
     found.taken, found.held = Mock(return_value=None), {}
     for top in (found.old, found.now):
@@ -107,6 +109,30 @@ def typed(*words):
 
 def restore(*words):
     return typed("restore", "--at", format_time(AT), *words)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="it mounts a file system")
+def test_a_restore_is_refused_only_if_the_inodes_are_too_few(office):
+    for number in range(50):
+        (office.old / f"Briefe/{number}").write_text("old")
+        (office.old / f"Briefe/{number} again").hardlink_to(office.old / f"Briefe/{number}")
+    mount, image = office.now.parents[1], office.now.parents[2] / "ext4"
+    subprocess.run(["mkfs.ext4", "-q", "-N", "128", image, "64M"], check=True)
+    subprocess.run(["mount", "-o", "loop", image, mount], check=True)
+    try:
+        (office.now / "Briefe").mkdir(parents=True)
+        (office.now / "Briefe/Angebot Müller.odt").write_text("second")
+        for number in range(os.statvfs(mount).f_ffree - 49):
+            (office.now / f"newer {number}").touch()
+        with pytest.raises(RefusedError, match=r"needs 50 inodes .* has 49 left"):
+            restore("office", "--yes")
+        assert len(list((office.now / "Briefe").iterdir())) == 1
+        assert restore("office", "--plan", "--delete").return_value == 10
+        (office.now / "newer 0").unlink()
+        assert restore("office", "--yes").return_value == 0
+        assert (os.statvfs(mount).f_ffree, (office.now / "Briefe/Angebot Müller.odt").read_text()) == (0, "first")
+    finally:
+        subprocess.run(["umount", mount], check=True)
 
 
 def test_the_version_that_a_restore_takes_first_does_not_expire_the_one_to_restore(office, tmp_path, monkeypatch):

@@ -24,6 +24,7 @@ from states.health.problem_kinds import DIVERGED, FENCING, NOT_SERVED
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts, LayerFact
 from states.model.fullness import Fullness
+from states.model.job import Job, JobKind, JobRecord
 from states.model.problem import Problem
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import ConnectionState, Direction, Layer
@@ -484,3 +485,11 @@ def test_the_history_tells_a_recovery_without_the_names_of_its_steps(page: Opene
     page.see()
     page.until(f"worked on the split brain of r0 on {OTHER} and had {OTHER} give up its copy of r0.")
     assert "consent" not in page.browser.run("document.querySelector('.incidents').textContent")
+
+
+def test_an_interrupted_restore_is_something_to_do_and_its_path_needs_a_login(page: Opened) -> None:
+    facts, job = facts_of(page.config), Job(JobKind.RESTORE, "", "owner@desk", 0, ONE, arguments=("files/salaries",))
+    facts = facts.with_node(evolve(facts.node(ONE), jobs=(JobRecord(job.record_name, 1, job),)))
+    page.see(facts, alarms=Assessment(page.config.build_goal(Direction.UP), facts).problems)
+    page.until("files may be missing or half written")
+    assert not any(words in text_of(page, "body") for words in ("Nothing to do", "salaries"))

@@ -31,6 +31,7 @@ from states.abilities.backup.table import FILE_RESTORE, FileRestoreState
 from states.abilities.versions.take import refuse_restore_without_room
 from states.model.facts import ClusterFacts
 from states.model.job import JobKind
+from states.rules.jobs import time_of_unfinished_restore
 
 WORK = "the restore"
 SEARCH_SECONDS = 86400.0
@@ -112,6 +113,7 @@ class FileRestorePlan:
     changes: Changes
     free_bytes: int
     versions: GuardSettings | None
+    facts: ClusterFacts
 
     @property
     def time(self) -> str:
@@ -131,7 +133,7 @@ class FileRestorePlan:
     @property
     def arguments(self) -> tuple[str, ...]:
         """The words with which the command finishes this restore."""
-        source, target = (place.as_typed("/".join(place.names)) for place in (self.source, self.target))
+        source, target = (place.typed for place in (self.source, self.target))
         return source, "--at", self.time, *(("--to", target) if self.job["is_copy"] else ())
 
     async def require_room(self, remote: NodeScriptRunner) -> None:
@@ -169,6 +171,7 @@ class FileRestorePlan:
             state = await nodes.start_job(node, "file-restore", about_files=True, **self.job, **place)
             await running.works_as(state["pid"])
             done.update(_as_typed(self.target, await _await_result(nodes, node, show_everywhere)))
+            running.has_left_files_out = "failed" in done["counts"]
 
         works = {"keep_overwritten": RowWork(node, keep_present), "fetch_and_place": RowWork(node, fetch_and_place)}
         state = FileRestoreState.WOULD_OVERWRITE if self.overwrites and self.versions else FileRestoreState.READY
@@ -204,11 +207,13 @@ def _as_typed(target: PathInMount, changes: Changes) -> Changes:
 async def plan_file_restore(
     remote: NodeScriptRunner, source: PathInMount, to: PathInMount | None, time: str | None
 ) -> FileRestorePlan:
-    """Compare a path with the last backup up to `time`, or else with the last one that has the path. Raises ConfigError
-    and StepFailedError."""
+    """Compare a path with the last backup up to `time`, or else with that of its unfinished restore, or with the last
+    one that has the path. Raises ConfigError and StepFailedError."""
     config, mount = remote.config, source.mount
     nodes = BackupNodes(remote.transport, config.backup)
-    node = _serving_node(config, await look_at_all_nodes(remote), mount)
+    facts = await look_at_all_nodes(remote)
+    node = _serving_node(config, facts, mount)
+    time = time or time_of_unfinished_restore(facts, JobKind.BACKUP_RESTORE, source.typed, (to or source).typed) or None
     backups = [one for one in (await nodes.list_backups(node)).values() if mount in one["ids"]]
     if not (backups := backups if time is None else backups_up_to(backups, time)[-1:]):
         when = f" of {time} or before" if time else ""
@@ -224,12 +229,12 @@ async def plan_file_restore(
     has_versions = versions is not None and any(one.name == mount for one in versions.mounts)
     changes = _as_typed(to or source, found["changes"])
     return FileRestorePlan(
-        source, to or source, found["job"], changes, found["free_bytes"], versions if has_versions else None
+        source, to or source, found["job"], changes, found["free_bytes"], versions if has_versions else None, facts
     )
 
 
 def _why_not_planned(found: dict[str, Any], source: PathInMount, target: PathInMount, time: str | None) -> str:
-    typed = shown_path(source.as_typed("/".join(source.names)))
+    typed = shown_path(source.typed)
     if found["outcome"] == "blocked":
         return f"{shown_path(target.as_typed(found['path']))}: {found['why']}"
     if found["outcome"] == "exists":

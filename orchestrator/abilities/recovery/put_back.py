@@ -11,6 +11,7 @@ from pathlib import Path
 from attrs import frozen
 
 from orchestrator.abilities.placing.files import Placement
+from orchestrator.abilities.placing.on_node import Action
 from orchestrator.abilities.placing.placer import MountOnNode, Placer, Preview, describe_mount, rights_in
 from orchestrator.abilities.recovery.archive import Archive
 from orchestrator.abilities.recovery.assess import assess_resources
@@ -179,4 +180,5 @@ async def put_files_back(site: JobSite, archive: str, volumes: list[PreparedVolu
             shown = partial(progress, f"putting files back into {mount.path}")
             place = partial(volume.placer.place, site.remote.transport, volume.preview, shown)
             outcomes.append((volume, await running.take(PUT_BACK, mount.node, place)))
+        running.has_left_files_out = any(one.action is Action.FAILED for _, placed in outcomes for one in placed)
     return outcomes

@@ -35,8 +35,8 @@ CLOCKS_DIFFER_SECONDS = 60
 """A ctime that is further ahead is from a wrong clock."""
 SAVED_MEANWHILE = "somebody has saved it since the restore began"
 _COUNTING = threading.Lock()
-FATAL_ERRORS = (errno.ENOSPC, errno.EIO, errno.EROFS)
-"""They would hit every further file, too."""
+FATAL_ERRORS = (errno.ENOSPC, errno.EIO, errno.EROFS, errno.EPIPE)
+"""They would hit every further file, too. EPIPE comes from the report of progress, if the command has ended."""
 READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
 NEW, CHANGED, DELETED, KEPT, FAILED = "new", "changed", "deleted", "kept", "failed"
 HIDDEN = "hidden"
@@ -60,16 +60,20 @@ class RoomWatch(Protocol):
 @define
 class Changes:
     """The changes of a restore. `counts`: by what is done to a name. `listed`: the first names of each kind.
-    `written_bytes`: of file data."""
+    `written_bytes`: of file data. `new_inodes`: less those that become free. `free_inodes`: of the file system
+    before the restore; None if it has no such limit."""
 
     counts: Counter[str] = Factory(Counter)
     listed: list[tuple[str, str, str]] = Factory(list)  # what is done, path, why it failed
     written_bytes: int = 0
     seen: int = 0
+    new_inodes: int = 0
+    free_inodes: int | None = None
 
-    def add(self, kind: str, names: Names, why: str = "") -> None:
+    def add(self, kind: str, names: Names, why: str = "", *, is_further_name: bool = False) -> None:
         """Count a change to one name, and list it if it is among the first MOST_LISTED of its kind."""
         with _COUNTING:
+            self.new_inodes += 0 if is_further_name else (kind == NEW) - (kind == DELETED)
             self.counts[kind] += 1
             if self.counts[kind] <= MOST_LISTED:
                 self.listed.append((kind, "/".join(names), why))
@@ -163,6 +167,7 @@ class CopyBack:
     def run(self, source: Names, target: Names) -> Changes:
         """Restore `source` from the version to `target`, and return the changes. Both paths are relative to the mount.
         Raises OSError, and what `room` raises."""
+        self.changes.free_inodes = self._free_inodes()
         if source == target:
             self._make_missing_folders(source[:-1])
         with folder_at(self.old_top, source[:-1]) as old_folder, folder_at(self.top, target[:-1]) as folder:
@@ -362,7 +367,7 @@ class CopyBack:
                         return False
                     self._remove_name(above, names[-1])
                     os.link(first[-1], names[-1], src_dir_fd=folder, dst_dir_fd=above, follow_symlinks=False)
-                self.changes.add(NEW if now is None else CHANGED, names)
+                self.changes.add(NEW if now is None else CHANGED, names, is_further_name=True)
         return True
 
     def _restore_file(
@@ -409,8 +414,13 @@ class CopyBack:
     def _has_room_for_copy(self, size: int) -> bool:
         if self.room is None or size > MOST_COPIED_BYTES:
             return False
-        free = os.fstatvfs(self.top)
-        return free.f_bavail * free.f_frsize > THREADS * size + MOST_COPIED_BYTES and self.room.has_plenty()
+        free, inodes = os.fstatvfs(self.top), self._free_inodes()
+        has_blocks = free.f_bavail * free.f_frsize > THREADS * size + MOST_COPIED_BYTES
+        return has_blocks and (inodes is None or inodes > THREADS) and self.room.has_plenty()
+
+    def _free_inodes(self) -> int | None:
+        found = os.fstatvfs(self.top)
+        return found.f_ffree if found.f_files else None
 
     def _require_unsaved(self, found: os.stat_result) -> None:
         """Our own removal of another name also changes the ctime of a file."""

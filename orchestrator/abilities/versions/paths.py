@@ -31,6 +31,11 @@ class PathInMount:
     share_depth: int = field(default=0, eq=False)
     mount_path: str = field(default="", eq=False)
 
+    @property
+    def typed(self) -> str:
+        """This path as a person would type it."""
+        return self.as_typed("/".join(self.names))
+
     def as_typed(self, path: str) -> str:
         """Return `path` as a person would type it. `path`: from the top of the mount, and above or below this path. A
         folder above the share gets its absolute path."""

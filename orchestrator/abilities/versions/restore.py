@@ -8,7 +8,7 @@ from typing import Any
 
 from attrs import frozen
 
-from orchestrator.abilities.versions.copy_back import CHANGED, DELETED
+from orchestrator.abilities.versions.copy_back import CHANGED, DELETED, FAILED
 from orchestrator.abilities.versions.node_commands import run_on_node
 from orchestrator.abilities.versions.pair import VersionedPair, look_at_versions
 from orchestrator.abilities.versions.paths import PathInMount, format_time
@@ -50,7 +50,7 @@ class RestoreRequest:
     @property
     def arguments(self) -> tuple[str, ...]:
         """The words with which the command finishes this restore."""
-        source, target = (place.as_typed("/".join(place.names)) for place in (self.source, self.target))
+        source, target = (place.typed for place in (self.source, self.target))
         words = [source, "--at", format_time(self.at)]
         words += ["--to", target] if self.target != self.source else []
         words += ["--with-hidden"] * self.with_hidden
@@ -84,6 +84,7 @@ class RestoreRequest:
         async def copy_back() -> None:
             running.leaves_work = True
             done.update(await self._call(pair, on_progress, writes=True, **spares))
+            running.has_left_files_out = FAILED in done["counts"]
 
         works = {
             "delete_newer": RowWork(node, partial(pair.on_each, "delete versions", "delete", versions=newer)),

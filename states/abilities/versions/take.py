@@ -71,6 +71,15 @@ def choose_trim(reports: Collection[GuardReport], why_not: Mapping[str, str], fr
     return freed_bytes > WORTH_A_TRIM_BYTES and not missing
 
 
+def refuse_restore_without_inodes(needed: int, free: int | None) -> Refused | None:
+    """Refuse a restore that makes more files than the file system can hold. `free`: None if it has no such limit."""
+    if free is None or needed <= free:
+        return None
+    seen = f"it needs {needed} inodes for new files and folders, and the file system has {free} left"
+    reason = "restore a smaller part, delete files, or grow the file system. To read how"
+    return refusal("restore", seen, Advice(reason, orchestrate_command("explain", "growing")))
+
+
 def refuse_restore_without_room(
     reports: Collection[GuardReport], written_bytes: int, at: int, *, destroys: bool
 ) -> Refused | None:
