@@ -117,6 +117,34 @@ def test_a_user_gets_files_back_before_and_after_a_power_cut(pair):
     until_whole(pair)
 
 
+def test_a_restore_whose_node_loses_power_is_named_until_it_is_complete(pair):
+    def described():
+        script = "find . -printf '%p %u:%g %m\\n' | sort; find . -type f | sort | xargs cat | md5sum"
+        return pair.sh(serving(pair), f"cd {folder} && {{ {script}; }}")
+
+    def is_named():
+        return "restore-interrupted" in [one["code"] for one in pair.run("status", "--json").json()["alarms"]]
+
+    folder, lost = "/srv/files/files/many", serving(pair)
+    make = "for d in $(seq 30); do mkdir $d; for f in $(seq 100); do echo $d.$f >$d/$f; done; done"
+    pair.sh(lost, f"mkdir {folder} && cd {folder} && {make}; chown -R nobody .; sync")
+    wanted = described()
+    take(pair)
+    pair.sh(lost, f"rm -r {folder}; sync")
+    with pair.start("versions", "restore", "files/many", "--yes") as restore:
+        pair.lab.run(lost, f"until [ -e {folder}/1/1 ]; do sleep 0.02; done; sync {folder}", timeout=120, check=True)
+        pair.lab.power_off(lost)
+        restore.kill()
+    until(lambda: can_write(pair), "the client writes again")
+    assert described() != wanted, "the restore was too fast"
+    pair.lab.power_on(lost)
+    until_whole(pair)
+    until(is_named, "the alarm")
+    print(pair.run("status").out, run_well(pair, "versions", "restore", "files/many", "--yes"))
+    assert (described(), is_named()) == (wanted, False)
+    pair.sh(serving(pair), f"rm -r {folder}")
+
+
 def test_a_restore_can_be_undone(pair):
     pair.sh(CLIENT, "echo first >/mnt/letter; sync")
     at = take(pair)
