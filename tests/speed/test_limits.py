@@ -3,11 +3,22 @@
 import subprocess
 
 import pytest
+from attrs import evolve
 
 from orchestrator.abilities.speed import parse
 from orchestrator.abilities.speed.measure import SCRIPT
 from states.abilities.speed.expectation import describe_slow_disks
-from states.abilities.speed.limits import FASTER_DISKS, NAMES_LATER, WHY_SYNC, DiskWork, Limit, Load, judge
+from states.abilities.speed.limits import (
+    FASTER_DISKS,
+    MEND_LINK,
+    NAMES_LATER,
+    WHY_SYNC,
+    DiskWork,
+    Limit,
+    Load,
+    Packets,
+    judge,
+)
 
 
 def load(disk=0.1, processors=0.1, link=0.1, flushes=100):
@@ -35,6 +46,31 @@ def test_a_remedy_is_named_only_if_it_would_help():
     assert not judge(load(disk=0.9, flushes=9000), is_mounted_sync=False, shares_need_sync=False).remedy
     assert judge(load(disk=0.9), is_mounted_sync=True, shares_need_sync=True).remedy == WHY_SYNC
     assert "orchestrate check" not in judge(load(disk=0.9), is_mounted_sync=True, shares_need_sync=False).remedy
+
+
+@pytest.mark.parametrize(
+    ("measured", "packets", "limit", "is_named"),
+    [
+        (load(processors=0.95), Packets(600, 12), Limit.LINK, True),
+        (load(link=0.9), Packets(600, 12), Limit.LINK, True),
+        (load(disk=0.9), Packets(600, 12), Limit.DISKS, True),
+        (load(processors=0.95), Packets(600, 2), Limit.PROCESSORS, False),
+        (load(link=0.9), Packets(60000, 12), Limit.LINK, False),
+    ],
+)
+def test_lost_packets_are_named(measured, packets, limit, is_named):
+    verdict = judge(evolve(measured, packets=packets), is_mounted_sync=False, shares_need_sync=False)
+    assert (verdict.limit, "12 of 600 packets" in verdict.seen, MEND_LINK in verdict.remedy) == (
+        limit,
+        is_named,
+        is_named,
+    )
+
+
+def test_a_packet_that_has_arrived_twice_was_not_lost():
+    before = " bytes_retrans:900 data_segs_out:100 retrans:0/2\n data_segs_out:50\n"
+    after = " bytes_retrans:9000 data_segs_out:500 retrans:1/12 dsack_dups:3\n data_segs_out:250 retrans:0/1\n"
+    assert parse.count_packets([(before, after), (after, before), ("", "")]) == Packets(600, 8)
 
 
 def test_only_slow_disks_are_described_by_the_slower_one():

@@ -55,7 +55,7 @@ class SpeedTest:
         # TCP delays its answer to a small packet, so the socket would seem busy all the time
         on_link = mount.round_trip_ms and small.writes * ROUND_TRIPS_PER_WRITE * mount.round_trip_ms / 1000
         large = await self._load(node, LARGE_BYTES, most_bytes)
-        return Measurement(node, mount, evolve(small, link_seconds=on_link), large)
+        return Measurement(node, mount, evolve(small, link_seconds=on_link), evolve(large, packets=small.packets))
 
     @property
     def _resource(self) -> str:
@@ -95,4 +95,5 @@ class SpeedTest:
             tuple(work for name in nodes for work in parse.disk_work(name, before[name], after[name])),
             {name: parse.processors_busy(before[name], after[name]) for name in nodes},
             parse.sending_seconds(before[node], after[node]),
+            parse.count_packets((before[name], after[name]) for name in nodes),
         )

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from attrs import frozen
 
-from states.abilities.speed.limits import DiskWork
+from states.abilities.speed.limits import DiskWork, Packets
 
 BUSY_MS, FLUSHES, FLUSH_MS = 9, 15, 16
 """Columns of a disk's `stat` (Documentation/block/stat.rst). The last two exist since Linux 5.5."""
@@ -64,6 +64,22 @@ def _sending_ms(said: str) -> int | None:
         return None
     _, busy, held_back = max(sockets, key=lambda one: int(one[0]))
     return int(busy) - int(held_back or 0)
+
+
+def count_packets(readings: Iterable[tuple[str, str]]) -> Packets:
+    """`readings`: of each node, two outputs of `counters`. A packet that was sent again and has arrived twice was only
+    late. A node whose connection was made anew meanwhile does not count."""
+    sent = lost = 0
+    for before, after in readings:
+        names = ("data_segs_out:", r"retrans:\d+/", "dsack_dups:")
+        data, again, twice = (_total(name, after) - _total(name, before) for name in names)
+        if min(data, again, twice) >= 0:
+            sent, lost = sent + data, lost + max(0, again - twice)
+    return Packets(sent, lost)
+
+
+def _total(name: str, said: str) -> int:
+    return sum(map(int, re.findall(rf"\s{name}(\d+)", said)))
 
 
 @frozen

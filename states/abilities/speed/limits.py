@@ -11,6 +11,8 @@ MOSTLY, FULLY = 0.6, 0.85
 ROUND_TRIPS_PER_WRITE = 3
 """For the data, the journal, and the journal's commit."""
 SLOW_FLUSH_MS = 1.0
+FEWEST_LOST, LEAST_PART_LOST = 3, 0.001
+MEND_LINK = "Check the cable, the network cards and any switch between the nodes. `ip -s link` shows a card's errors."
 FASTER_DISKS = "SSDs with power-loss protection, or a RAID controller with a battery, flush in less than 1 ms."
 NAMES_LATER = (
     "`sync_names = false` in [samba] is faster, at a small risk: orchestrate explain 'speed instead of safety'"
@@ -45,9 +47,23 @@ class DiskWork:
 
 
 @frozen
+class Packets:
+    """Of DRBD's connections, in both directions."""
+
+    sent: int = 0
+    lost: int = 0
+
+    @property
+    def are_lossy(self) -> bool:
+        """Whether so many were lost that writes have waited for that."""
+        return self.lost >= max(FEWEST_LOST, LEAST_PART_LOST * self.sent)
+
+
+@frozen
 class Load:
     """Writes of which each one was flushed before the next. `processors`: the busy part of the time, by node.
-    `link_seconds`: spent on the way to the other node; None if that is not known."""
+    `link_seconds`: spent on the way to the other node; None if that is not known. `packets`: counted during small
+    writes, because TCP also loses packets on a healthy link if it fills that link."""
 
     writes: int
     written_bytes: int
@@ -55,6 +71,7 @@ class Load:
     disks: tuple[DiskWork, ...]
     processors: dict[str, float]
     link_seconds: float | None
+    packets: Packets = Packets()
 
 
 @frozen
@@ -70,6 +87,11 @@ def judge(load: Load, *, is_mounted_sync: bool, shares_need_sync: bool) -> Verdi
     """Name the limit of a load. The mount option `sync` is blamed only if the writes do wait for the disks or the
     link, because it multiplies those waits."""
     found = _busiest_part(load)
+    if (packets := load.packets).are_lossy:
+        lost = f"{packets.lost} of {packets.sent} packets between the nodes were lost"
+        if found.limit is not Limit.DISKS:  # processors that wait for a lost packet can look busy
+            return Verdict(Limit.LINK, lost, MEND_LINK)
+        found = Verdict(Limit.DISKS, f"{found.seen}, and {lost}", f"{MEND_LINK} {found.remedy}".strip())
     if not is_mounted_sync or found.limit not in (Limit.DISKS, Limit.LINK):
         return found
     remedy = WHY_SYNC if shares_need_sync else "Without `sync` in the mount's options, it is faster and less safe."
