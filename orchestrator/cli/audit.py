@@ -10,12 +10,13 @@ from pathlib import Path
 
 import anyio
 import click
+from attrs import frozen
 
 from orchestrator.abilities.audit.events import Action, FileEvent
 from orchestrator.abilities.audit.log import Search, fold
 from orchestrator.abilities.audit.search import Found, search_logs
-from orchestrator.abilities.versions.paths import as_typed, format_time, parse_path
-from orchestrator.abilities.versions.reports import read_reports
+from orchestrator.abilities.versions.pair import look_at_versions
+from orchestrator.abilities.versions.paths import PathInMount, as_typed, format_time, parse_path
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.account_commands import align_columns
 from orchestrator.cli.busy_notice import run_with_busy_notice
@@ -24,10 +25,20 @@ from orchestrator.cli.moments import FORMS, Moment
 from orchestrator.cli.versions import json_option, read_versions_config, shown
 from orchestrator.config import Config
 from orchestrator.config.validate_versions import served_folders
-from orchestrator.errors import ConfigError
+from orchestrator.errors import ConfigError, StepFailedError
 from orchestrator.file_server.flusher.samba_lines import is_audited
+from orchestrator.node.script_runner import NodeScriptRunner
 
 NODE_NOT_ASKED = 6
+
+
+@frozen
+class WayBack:
+    """What can be done about a deletion. `words`: they lead up to `command`. `restores`: that command undoes it."""
+
+    words: str = ""
+    command: tuple[str, ...] = ()
+    restores: bool = False
 
 
 @click.command()
@@ -61,17 +72,17 @@ def audit(
     place, text = _path_or_text(config, path or "")
     actions = (Action.DELETED.value, Action.MOVED.value) if deleted else ()
     search = Search(place, text, who, since or 0.0, 1e12 if until is None else until, actions)
-    found, versions = anyio.run(partial(run_with_busy_notice, "searching", partial(_search, config, search, most)))
+    found, way_back = anyio.run(partial(run_with_busy_notice, "searching", partial(_search, config, search, most)))
     if not found.since:
         raise next(iter(found.failures.values()))
-    restore = _restore_command(config, search, found, versions)
+    restore = way_back.command if way_back.restores else None
     if as_json:
         events = [_event_to_json(config, event, node) for event, node in found.events]
-        document = {"events": events, "has_more": found.has_more, "log_since": found.since, "restore": restore or None}
+        document = {"events": events, "has_more": found.has_more, "log_since": found.since, "restore": restore}
         click.echo(json.dumps({**document, "not_asked": list(found.failures)}))
     else:
         click.echo(_table(config, found) if found.events else "Nothing in the log matches.")
-        for line in _remarks(config, found, restore):
+        for line in _remarks(config, found, way_back):
             click.echo(add_current_config_flag(line))
     return NODE_NOT_ASKED if found.failures else 0
 
@@ -85,11 +96,10 @@ def _path_or_text(config: Config, typed: str) -> tuple[str, str]:
     return "/".join((place.mount, *place.names)), ""
 
 
-async def _search(config: Config, search: Search, most: int) -> tuple[Found, list[int]]:
+async def _search(config: Config, search: Search, most: int) -> tuple[Found, WayBack]:
     async with connect_to_nodes(config, compare=False) as remote:
         found = await search_logs(remote.transport, config.storage_nodes, search, most)
-        answers = await read_reports(config, remote.transport, found.since)
-    return found, [at for one in answers.values() if one.report for at in one.report.versions]
+        return found, await _way_back(remote, search, found)
 
 
 def _event_to_json(config: Config, event: FileEvent, node: str) -> dict[str, object]:
@@ -122,21 +132,39 @@ def _table(config: Config, found: Found) -> str:
     return align_columns(rows)
 
 
-def _restore_command(config: Config, search: Search, found: Found, versions: list[int]) -> list[str]:
-    """Return the command that undoes the last event if that is a deletion. A folder is emptied before it is deleted, so
-    the version is from before the first deletion in it."""
+async def _way_back(remote: NodeScriptRunner, search: Search, found: Found) -> WayBack:
+    """Return what undoes the last event if that is a deletion. A folder is emptied before it is deleted, so the version
+    is from before the first deletion in it."""
     if not found.events or (last := found.events[-1][0]).action is not Action.DELETED:
-        return []
+        return WayBack()
     is_above = fold(search.path).startswith(f"{fold(last.path)}/")
     path = last.path + search.path[len(last.path) :] if is_above else last.path
     deletions = (one for one, _ in found.events if one.action is Action.DELETED and last.at - one.at < 3600)
     began = min((one.at for one in deletions if f"{one.path}/".startswith(f"{path}/")), default=last.at)
-    if (at := max((one for one in versions if one <= began), default=None)) is None:
-        return ["orchestrate", "backups", "restore", as_typed(config, path)] if config.backup.repository else []
-    return ["orchestrate", "versions", "restore", as_typed(config, path), "--at", format_time(at)]
+    config, typed, (mount, *names) = remote.config, as_typed(remote.config, path), path.split("/")
+    pair, bring_back = await look_at_versions(remote), "To bring back what was deleted last"
+    listing = ("orchestrate", "versions", "list", typed)
+    if (at := max((one for one in pair.versions if one <= began), default=None)) is None:
+        from_backup = WayBack(bring_back, ("orchestrate", "backups", "restore", typed), restores=True)
+        return from_backup if config.backup.repository else WayBack()
+    try:
+        _, rows = await pair.history_of(PathInMount(mount, tuple(names)))
+    except StepFailedError:
+        return WayBack(
+            "The versions cannot be read now. To see later which of them have what was deleted last", listing
+        )
+    having = {row["at"] for row in rows if row["kind"] and row["at"] is not None}
+    if at in having:
+        return WayBack(bring_back, ("orchestrate", "versions", "restore", typed, "--at", format_time(at)), True)
+    words = f"What was deleted last was made or renamed after the version of {format_time(at)}"
+    if having:
+        return WayBack(f"{words}. To see the versions that have something of that name", listing)
+    if config.backup.repository:
+        return WayBack(f"{words}. To look for it in the backups", ("orchestrate", "backups", "find", names[-1]))
+    return WayBack(f"{words}, so no version has it under that name.")
 
 
-def _remarks(config: Config, found: Found, restore: list[str]) -> Iterator[str]:
+def _remarks(config: Config, found: Found, way_back: WayBack) -> Iterator[str]:
     if found.has_more:
         yield f"These are the last {len(found.events)}. For more, add --last N, or --until TIME."
     if not found.events:
@@ -146,5 +174,5 @@ def _remarks(config: Config, found: Found, restore: list[str]) -> Iterator[str]:
         if unseen := unseen + ["NFS clients"] * bool(config.export):
             yield f"It has nothing about {', '.join(unseen)}."
     yield from (f"{node} could not be asked, so what its clients did is missing." for node in found.failures)
-    if restore and all(word.isprintable() for word in restore):
-        yield f"To bring back what was deleted last: {shlex.join(restore)}"
+    if way_back.words and all(word.isprintable() for word in way_back.command):
+        yield ": ".join(filter(None, (way_back.words, shlex.join(way_back.command))))

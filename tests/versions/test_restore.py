@@ -9,7 +9,7 @@ import re
 import shutil
 import subprocess
 import time
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from datetime import UTC, datetime
 from functools import partial
 from types import SimpleNamespace
@@ -19,6 +19,8 @@ import anyio
 import pytest
 from click.testing import CliRunner
 
+from orchestrator.abilities.audit.events import Action, FileEvent
+from orchestrator.abilities.audit.search import Found
 from orchestrator.abilities.versions import guard, on_node, places, restoring, spelling
 from orchestrator.abilities.versions import pair as versioned_pair
 from orchestrator.abilities.versions import restore as restore_job
@@ -28,8 +30,10 @@ from orchestrator.abilities.versions.history_lines import history_lines
 from orchestrator.abilities.versions.pair import VersionedPair
 from orchestrator.abilities.versions.paths import format_time, version_at
 from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
+from orchestrator.cli import audit
 from orchestrator.cli import versions as cli
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
+from states.abilities.ransomware.incident import Client
 from states.abilities.versions.problems import GuardReport, NamedPool
 from states.abilities.versions.room import DAY_SECONDS as DAY
 from states.abilities.versions.room import PoolUse
@@ -272,6 +276,28 @@ def test_the_list_names_the_version_that_has_the_present_content_and_no_other(of
         os.utime(now, (AT, AT))
     changed = f"content or rights changed {format_time(now.stat().st_ctime)}"
     assert typed("list", path).output == f"{format_time(AT)}  {looks}\n{'now':19}  {looks}; {changed}\n"
+
+
+@pytest.mark.parametrize(
+    ("name", "advice"),
+    [
+        ("Angebot Müller.odt", f"restore 'Office/Briefe/Angebot Müller.odt' --at '{format_time(AT)}'"),
+        ("draft", f"after the version of {format_time(AT)}, so no version has it under that name."),
+    ],
+)
+def test_audit_advises_a_restore_only_from_a_version_that_has_the_file(office, monkeypatch, name, advice):
+    event = FileEvent(AT + 60, Action.DELETED, Client("bob", "10.0.0.9"), f"files/a/office/Briefe/{name}")
+    (office.now / "Briefe" / name).unlink(missing_ok=True)
+    monkeypatch.setattr(audit, "connect_to_nodes", lambda config, **_: nullcontext(Mock(config=config)))
+    monkeypatch.setattr(
+        audit, "search_logs", AsyncMock(return_value=Found([(event, "nas01")], False, {"nas01": 0}, {}))
+    )
+    monkeypatch.setattr(audit, "look_at_versions", AsyncMock(return_value=office.pair))
+    said, as_json = (CliRunner().invoke(audit.audit, words, obj={}).output for words in ([], ["--json"]))
+    assert said.rstrip().endswith(advice), said
+    if command := json.loads(as_json)["restore"]:
+        typed(*command[2:], "--yes")
+    assert (office.now / "Briefe" / name).exists() == bool(command) == (name != "draft")
 
 
 def test_the_list_gives_the_first_and_the_last_version_of_each_state():
