@@ -155,8 +155,8 @@ def move(
 ) -> int:
     """Move SERVICE, a [service.NAME] of cluster.toml, or a node's addresses to the other node.
 
-    Clients wait for some seconds meanwhile. If the service cannot start there, it is started again where it was. It
-    stays on its new node until you move it again.
+    Clients wait for some seconds meanwhile. If the service cannot start there, or a share or an export does not open
+    there, it is started again where it was. It stays on its new node until you move it again.
 
     Where both nodes serve, `move --from NODE` takes the addresses away from NODE, and `move --back` gives them back.
     Nothing stops. NODE still takes the addresses if the other node fails."""
@@ -209,7 +209,9 @@ def _move_service(
         if not (quiet or as_json) and (lines := "\n".join(open_files_lines(in_use))):
             click.echo(lines, err=True)
         tell = partial(click.echo, err=True)
-        reached, after, sent = anyio.run(move_service, typed, service, there, lambda: screen.began is not None, tell)
+        reached, after, sent = anyio.run(
+            move_service, typed, facts, service, there, lambda: screen.began is not None, tell
+        )
     if reached.warnings and not quiet:
         click.echo("\n".join(f"warning: {warning}" for warning in reached.warnings), err=True)
     pause = screen.seconds_away(after.node(there), service)

@@ -63,7 +63,8 @@ async def _ask_symptoms(question: Question) -> Answer:
             return bool(unheard)
         if alarm.code != SHARE_REFUSES.code:
             return alarm.subject.node in unheard | unseen
-        is_described = any(alarm.about == f"share {name} on {alarm.where}" for name in config.share)
+        described = (*(f"share {name}" for name in config.share), *(f"export {name}" for name in config.export))
+        is_described = any(alarm.about == f"{one} on {alarm.where}" for one in described)
         return is_described and alarm.subject.node in found.shares_untried | unseen
 
     return Answer(question.keep_raised(found.problems, is_unchecked), unheard=frozenset(unheard))

@@ -125,7 +125,7 @@ def summarize_serving(goal: Goal, facts: ClusterFacts) -> ServingSummary:
     unserved += [
         f"Clients of {name} are not served."
         if fact.kind == "addresses"
-        else f"The share {name} refuses every client on {node.name}."
+        else f"The {'export' if fact.kind == 'exports' else 'share'} {name} refuses every client on {node.name}."
         for node in facts.nodes
         for fact in node.layers
         if isinstance(fact, PartlyServingLayer)

@@ -26,6 +26,8 @@ NFS_UNSERVED = ProblemKind("nfs-unserved", Severity.CRITICAL, must_last_seconds=
 """The NFS server starts with each move of its address, and a supervisor tries to start it again."""
 SHARE_REFUSES = ProblemKind("share-refuses", Severity.CRITICAL)
 SHARES_UNTRIED = ProblemKind("shares-untried", Severity.NOTICE)
+USUAL_CLIENTS_REFUSED = ProblemKind("usual-clients-refused", Severity.NOTICE)
+"""No alarm, because all clients may be behind a router, or set up for this server."""
 WRITES_WAIT = ProblemKind("writes-wait", Severity.CRITICAL)
 LOCKS_WAIT = ProblemKind("locks-wait", Severity.CRITICAL)
 HEADLINES_OF_WAITS = {WRITES_WAIT.code: "Writes hang.", LOCKS_WAIT.code: "Some files hang."}
@@ -83,16 +85,36 @@ def refusing_share_problem(share: str, node: str, status: str, logged: str, *, s
     """Return the problem that a share refuses every client on a node. `status`: what a client gets. `logged`: Samba's
     reason. `serves`: False on a standby."""
     task = f"on {node}, put back what Samba misses, or correct the `options` of [share.{share}] in cluster.toml"
+    seen = f"a client gets {status}" + (f'. Samba says: "{logged}"' if logged else "")
+    advice = advise_repair(node, task, orchestrate_command("up", "--apply-config"))
+    return unreached_share_problem(share, node, seen, advice, is_now=serves)
+
+
+def unreached_share_problem(share: str, node: str, seen: str, advice: Advice, *, is_now: bool) -> Problem:
+    """Return the problem that no client opens a share on a node. `is_now`: False if that shows only after a move."""
     return Problem(
         SHARE_REFUSES,
         LayerOnNode(f"share {share}", node),
         f"the share {share} refuses every client on {node}"
-        if serves
+        if is_now
         else f"the share {share} would refuse every client if {node} took over",
-        f"a client gets {status}" + (f'. Samba says: "{logged}"' if logged else ""),
-        advise_repair(node, task, orchestrate_command("up", "--apply-config")),
-        Severity.CRITICAL if serves else Severity.WARNING,
+        seen,
+        advice,
+        Severity.CRITICAL if is_now else Severity.WARNING,
     )
+
+
+def refusing_export_problem(export: str, node: str, seen: str) -> Problem:
+    """Return the problem that no client can mount an export from the node that serves it."""
+    task = f"on {node}, type `exportfs -r`, and correct what that and `journalctl -u nfs-mountd -u nfs-server` show"
+    what = f"the export {export} refuses every client on {node}"
+    return Problem(SHARE_REFUSES, LayerOnNode(f"export {export}", node), what, seen, advise_repair(node, task, CHECK))
+
+
+def usual_clients_refused_problem(node: str, which: str, seen: str, advice: Advice) -> Problem:
+    """Return the problem that Samba admits no client of the usual kind. `which`: such as "from 192.0.2.0/24"."""
+    what = f"Samba on {node} admits no client {which}"
+    return Problem(USUAL_CLIENTS_REFUSED, LayerOnNode("samba", node), what, seen, advice)
 
 
 def closed_folder_problem(share: str, node: str, folder: str) -> Problem:
@@ -108,9 +130,11 @@ def closed_folder_problem(share: str, node: str, folder: str) -> Problem:
 
 def share_that_a_move_breaks(found: Iterable[Problem], there: str) -> Problem | None:
     """Return the problem of a share that refuses clients only on the node `there`; None if there is no such share."""
-    refusing = {one.subject: one for one in found if one.kind is SHARE_REFUSES and isinstance(one.subject, LayerOnNode)}
-    elsewhere = {subject.layer for subject in refusing if subject.node != there}
-    return next((one for subject, one in refusing.items() if subject.layer not in elsewhere), None)
+    kinds = (SHARE_REFUSES, USUAL_CLIENTS_REFUSED)
+    refusing = {one.subject: one for one in found if one.kind in kinds and isinstance(one.subject, LayerOnNode)}
+    at_present = (subject for subject, one in refusing.items() if one.severity is not Severity.WARNING)
+    elsewhere = {subject.layer for subject in at_present if subject.node != there}
+    return next((one for at, one in refusing.items() if at.node == there and at.layer not in elsewhere), None)
 
 
 def untried_shares_problem(node: str, why: str) -> Problem:
@@ -136,7 +160,8 @@ def facts_with_probed_outages(facts: ClusterFacts, probed: Iterable[Problem]) ->
             and any(node.name == one.subject.node for node in facts.nodes)  # a stored alarm may name a former node
         ):
             node = facts.node(one.subject.node)
-            layer = next((fact.name for fact in node.layers if fact.kind == "shares"), "shares")
+            kind = "exports" if one.subject.layer.startswith("export ") else "shares"
+            layer = next((fact.name for fact in node.layers if fact.kind == kind), kind)
             if node.reachable and node.layer(layer).state is not Layer.DOWN:
                 share = layer_id(one.subject.layer).subject
                 facts = facts_with_unserved(facts, node.name, layer, (share, one.what), one.advice)

@@ -13,6 +13,7 @@ from states.abilities.repair.plan import RepairPolicies
 from states.health.unserved import (
     address_on_no_node_problem,
     facts_with_probed_outages,
+    refusing_export_problem,
     refusing_share_problem,
     share_that_a_move_breaks,
 )
@@ -28,7 +29,7 @@ from states.model.service_checks import (
 )
 from states.model.state_enums import Layer, Node
 from tests.layers.ctdb.pair_support import with_ctdb
-from tests.support.stack_cluster import ONE, OTHER, facts_of, goal_of, loaded
+from tests.support.stack_cluster import ONE, OTHER, facts_of, goal_of, loaded, with_layer
 
 A, B = "10.99.0.50", "10.99.0.51"
 
@@ -127,6 +128,13 @@ def test_a_share_that_refuses_is_not_served(config):
     assert said["nodes"][ONE]["layers"]["shares"] == "Failed"
     assert alarms == {("share-refuses", f"share Büro Daten on {ONE}", "critical")}
     assert "[share." in said["advice"]["task"]["words"]
+
+
+def test_an_export_that_refuses_is_not_served(config):
+    probed = (refusing_export_problem("work", ONE, "it is not listed"),)
+    said, _ = told(config, facts_with_probed_outages(with_layer(spread(config), "exports", Layer.UP), probed), probed)
+    assert said["served"]["answer"] == "partly"
+    assert said["served"]["summary"].startswith("The export work refuses every client")
 
 
 def test_an_address_on_no_node_is_not_served_until_a_node_has_it(config):

@@ -21,6 +21,7 @@ WEAK_SET_UPS = {
     "mounted-sync",
     "risky-setting",
     "shares-untried",
+    "usual-clients-refused",
     "ups-battery-short",
     "thin-pool-small",
     "updates-not-held",

@@ -112,10 +112,10 @@ class DrillJob:
         typed, victim = self.typed, self.plan.victim
         for service in self.plan.services:
             typed.screen.show_message(f"Moving {service} back to {victim}.")
+            facts = await look_at_all_nodes(drill.remote)
             if service == typed.config.samba_service:
-                facts = await look_at_all_nodes(drill.remote)
                 await require_shares_to_open_without(typed, facts, self.plan.standby, f"move {service} to {victim}")
-            await move_service(self.silent, service, victim, lambda: True, typed.screen.show_message)
+            await move_service(self.silent, facts, service, victim, lambda: True, typed.screen.show_message)
 
     async def _tell_history(self, drill: Drill, deed: Deed) -> None:
         """Add a deed to the history on the standby, so that `history` can tell the drill from a real fault."""

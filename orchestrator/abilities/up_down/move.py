@@ -1,4 +1,4 @@
-"""Moves one service, and starts it where it was if it cannot run on the other node."""
+"""Moves one service, and starts it where it was if it cannot run on the other node or refuses its clients there."""
 
 from __future__ import annotations
 
@@ -6,22 +6,46 @@ from collections.abc import Callable
 
 from attrs import evolve
 
+from orchestrator.abilities.up_down.clients_after_move import await_clients, refusal_to_finish, refusals_on
 from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.abilities.up_down.reach import reach_goal
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import OrchestrateError, RefusedError, failure
 from orchestrator.run.run_outcome import RunOutcome
+from states.model.facts import ClusterFacts
 from states.model.service_checks import layers_moving_with_service
 from states.model.state_enums import Layer
 
 
 async def move_service(
-    typed: Invocation, service: str, there: str, was_stopped: Callable[[], bool], tell: Callable[[str], None]
+    typed: Invocation,
+    facts: ClusterFacts,
+    service: str,
+    there: str,
+    was_stopped: Callable[[], bool],
+    tell: Callable[[str], None],
 ) -> RunOutcome:
-    """`was_stopped`: whether a stop was sent. `tell`: says where the service runs after a failure. Raises what the
-    engine raises."""
+    """`facts`: from before the move. `was_stopped`: whether a stop was sent. `tell`: says where the service runs after a
+    failure. Raises what the engine raises, and RefusedError if a share or an export does not open afterwards."""
+    here = next(node for node in typed.config.storage_nodes if node != there)
+    closed_before = {one.about.removesuffix(f" on {here}") for one in await refusals_on(typed, facts, [here], service)}
+    outcome = await _move_or_start_again(typed, service, here, there, was_stopped, tell)
+    if not (closed := await await_clients(typed, outcome.facts, [there], service)):
+        return outcome
+    worse = [one for one in closed if one.about.removesuffix(f" on {there}") not in closed_before]
+    if worse and was_stopped():
+        typed.screen.show_message(f"Clients are refused on {there}. Moving {service} back to {here}.")
+        await _move_or_start_again(typed, service, there, here, was_stopped, tell)
+        tell(f"{service} runs on {here} again.")
+    else:
+        tell(f"{service} runs on {there}.")
+    raise RefusedError(refusal_to_finish(f"the move of {service} to {there}", (worse or closed)[0]))
+
+
+async def _move_or_start_again(
+    typed: Invocation, service: str, here: str, there: str, was_stopped: Callable[[], bool], tell: Callable[[str], None]
+) -> RunOutcome:
     config = typed.config
-    here = next(node for node in config.storage_nodes if node != there)
     try:
         return await reach_goal(typed, goal_for_service_move(config, service, there))
     except RefusedError as error:

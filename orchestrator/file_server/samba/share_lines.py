@@ -47,11 +47,12 @@ def guest_lines(config: Config) -> Iterator[str]:
     """For [global]. Windows always sends a user's name, so an unknown name has to count as a guest."""
     if any(share.guests for share in config.share.values()):
         yield "map to guest = bad user"
-    elif config.samba.guest_fallback is False and not any(map(_has_guest_option, config.share.values())):
+    elif config.samba.guest_fallback is False and not any(map(has_guest_option, config.share.values())):
         yield "map to guest = never"
 
 
-def _has_guest_option(share: ShareSection) -> bool:
+def has_guest_option(share: ShareSection) -> bool:
+    """Whether the share's own `options` say something about guests."""
     return not {"guestok", "public"}.isdisjoint(map(option_id, share.options))
 
 

@@ -1,4 +1,4 @@
-"""Finds shares that refuse every client, on the nodes that serve them and on a standby.
+"""Finds shares and exports that refuse every client on the nodes that serve them, and shares that would on a standby.
 
 Samba loads a share's modules, finds its forced user and opens its folder only when a client connects. So neither
 `testparm` nor a running smbd shows such a fault.
@@ -7,13 +7,16 @@ Samba loads a share's modules, finds its forced user and opens its folder only w
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Collection, Container, Iterator, Mapping
 from pathlib import PurePath
 
 from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
 from orchestrator.config.validate_shares import option_id
 from orchestrator.file_server.samba.share_lines import share_lines
+from orchestrator.file_server.shares.entrance import entrance_problems, parse_entrance
+from orchestrator.file_server.shares.visit import SCRIPT as VISIT_SCRIPT
+from orchestrator.file_server.shares.visit import Visit
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.text.config_syntax_helpers import ini_section, join_nonempty_lines
@@ -21,12 +24,14 @@ from orchestrator.text.node_records import RUN
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
+from states.file_server.entrance import Entrance
 from states.health.unserved import closed_folder_problem, refusing_share_problem, untried_shares_problem
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.problem import Problem
+from states.model.problem import Problem, Severity
 from states.model.state_enums import DiskState, Layer, Role
 
-SCRIPT = read_scripts("file_server/shares/closed_folders.sh", "file_server/shares/trial.sh")
+_OWN_SCRIPTS = (f"file_server/shares/{name}.sh" for name in ("closed_folders", "entrance", "trial"))
+SCRIPT = f"{read_scripts('node/smb_listeners.sh', *_OWN_SCRIPTS)}\n{VISIT_SCRIPT}"
 SMBD_SCRIPT = read_scripts("file_server/shares/trial_smbd.sh")
 FOLDER = f"{RUN}/share-trial"
 LIMIT_SECONDS, SECONDS_FOR_A_SHARE = 50.0, 2.0
@@ -50,33 +55,44 @@ NO_COMMANDS = ("preexec =", "postexec =", "root preexec =", "root postexec =")
 
 
 async def find_refusing_shares(
-    config: Config, transport: Transport, facts: ClusterFacts, *, thorough: bool = False
+    config: Config, transport: Transport, facts: ClusterFacts, *, nodes: Collection[str] = ()
 ) -> list[Problem]:
-    """Try the shares on the nodes, and return the problems. Unless `thorough`, a node that has passed tries again only
-    after its settings, modules or folders have changed."""
-    trials = await try_shares_on_nodes(config, transport, facts, thorough=thorough)
+    """Try the shares and exports on these nodes, or on all, and return the problems."""
+    trials = await try_shares_on_nodes(config, transport, facts, thorough=False, nodes=nodes)
     return [one for found in trials.values() for one in found or ()]
 
 
 async def try_shares_on_nodes(
-    config: Config, transport: Transport, facts: ClusterFacts, *, thorough: bool
+    config: Config, transport: Transport, facts: ClusterFacts, *, thorough: bool, nodes: Collection[str] = ()
 ) -> dict[str, list[Problem] | None]:
-    """Try the shares, and return the problems by node. The value is None for a node on which the trial would hang."""
+    """Try the shares and exports, and return the problems by node. The value is None for a node on which the trial would
+    hang. The real daemons are always asked. Unless `thorough`, a node that has passed starts the second smbd again
+    only after its settings, modules or folders have changed."""
 
-    async def ask(node: str) -> list[Problem]:
-        serves = serves_shares(config, facts.node(node))
-        call = trial_call(config, serves=serves, thorough=thorough)
-        limit = LIMIT_SECONDS + SECONDS_FOR_A_SHARE * len(config.share)
-        said = output_of(await call_node(transport, node, SCRIPT, call, limit=limit))
-        return list(parse_trial(config, node, "==untried" if said is None else said, serves=serves))
+    async def ask(name: str) -> list[Problem]:
+        node = facts.node(name)
+        tries, serves = bool(config.share) and _can_try(config, node), serves_shares(config, node)
+        visit = Visit(config, name, tries and serves, _serves_exports(config, node))
+        if not (calls := visit.calls + [trial_call(config, serves=serves, thorough=thorough)] * tries):
+            return []
+        limit = LIMIT_SECONDS + SECONDS_FOR_A_SHARE * len(config.share) + visit.limit_seconds
+        said = output_of(await call_node(transport, name, SCRIPT, *calls, limit=limit))
+        return parse_trial(visit, "==untried" if said is None else said)
 
-    nodes = (name for name in config.storage_nodes if config.share and _can_try(config, facts.node(name)))
-    hanging = (name for name in config.storage_nodes if config.share and _would_hang(config, facts.node(name)))
-    return {**dict.fromkeys(hanging), **await ask_each(nodes, ask)}
+    names = [name for name in nodes or config.storage_nodes if config.share or config.export]
+    hanging = [name for name in names if _would_hang(config, facts.node(name))]
+    return {**dict.fromkeys(hanging), **await ask_each((name for name in names if name not in hanging), ask)}
 
 
 def _layer(config: Config, node: NodeFacts, kind: str) -> Layer:
     return node.layer(f"{kind} {config.samba_service}".strip()).state
+
+
+def _serves_exports(config: Config, node: NodeFacts) -> bool:
+    """Whether the NFS server runs on this node, has the exports of cluster.toml, and can read their folders."""
+    service = config.nfs_service
+    layers = ("settings", f"units {service}", f"exports {service}") if service else ("files", "exports")
+    return all(node.layer(one).state is Layer.UP for one in layers) and not _reaches_no_disk(node)
 
 
 def serves_shares(config: Config, node: NodeFacts) -> bool:
@@ -87,7 +103,8 @@ def serves_shares(config: Config, node: NodeFacts) -> bool:
 def _would_hang(config: Config, node: NodeFacts) -> bool:
     """Whether the trial would wait for a hung layer or for frozen DRBD, or blame the share for that."""
     frozen = bool(node.fencing) or any(side.suspended for _, side in node.sides)
-    return any(fact.state is Layer.HUNG for fact in node.layers) or (frozen and serves_shares(config, node))
+    serves = serves_shares(config, node) or _serves_exports(config, node)
+    return any(fact.state is Layer.HUNG for fact in node.layers) or (frozen and serves)
 
 
 def _reaches_no_disk(node: NodeFacts) -> bool:
@@ -100,8 +117,6 @@ def _can_try(config: Config, node: NodeFacts) -> bool:
     """Whether the shares can be tried on this node. Samba has to have the settings of cluster.toml. The node has to be
     a standby, or to have the shares' folders and be able to read them."""
     if node.layer("settings" if config.samba_service else "files").state is not Layer.UP:
-        return False
-    if _would_hang(config, node):
         return False
     if serves_shares(config, node):
         return _layer(config, node, "shares") is not Layer.DOWN and not _reaches_no_disk(node)
@@ -116,7 +131,7 @@ def trial_call(config: Config, *, serves: bool, thorough: bool) -> Call:
         name: (_path_to_try(config, share, serves=serves), tuple(_lines_of_share(config, share, serves=serves)))
         for name, share in config.share.items()
     }
-    return _call(config, shares, thorough=thorough)
+    return "with_entrance", FOLDER, config.samba.smb_conf, *_call(config, shares, thorough=thorough)
 
 
 def _call(config: Config, shares: Mapping[str, tuple[str, tuple[str, ...]]], *, thorough: bool) -> Call:
@@ -177,11 +192,29 @@ def _lines_of_share(config: Config, share: ShareSection, *, serves: bool) -> Ite
         yield from NOBODY_FORCED
 
 
-def parse_trial(config: Config, node: str, said: str, *, serves: bool) -> Iterator[Problem]:
-    """Yield the problems in the output of a trial."""
+def parse_trial(visit: Visit, said: str) -> list[Problem]:
+    """Return the problems in the output of a visit and a trial. For a share that both find, the trial knows the cause."""
     sections = OutputSections.parse(said)
+    entrance = parse_entrance(visit.node, sections)
+    tried = _problems_of_trial(visit.config, entrance, sections, serves=visit.with_shares)
+    visited = visit.problems(sections, is_usual_smb=not entrance.unusual_options)
+    found: dict[object, Problem] = {}
+    for one in (*tried, *visited):
+        if one.key not in found or (one.severity is Severity.CRITICAL and found[one.key].severity is not one.severity):
+            found[one.key] = one
+    return list(found.values())
+
+
+def _problems_of_trial(
+    config: Config, entrance: Entrance, sections: OutputSections, *, serves: bool
+) -> Iterator[Problem]:
+    node = entrance.node
     if why := _why_untried(sections):
         yield untried_shares_problem(node, why)
+    unreached = list(entrance_problems(config, entrance, serves=serves))
+    yield from unreached
+    if any(one.severity is Severity.CRITICAL for one in unreached):
+        return
     for name, share in config.share.items():
         if folder := _closed_folder_above(config, share, sections):
             yield closed_folder_problem(name, node, folder)

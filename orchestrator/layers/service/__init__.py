@@ -23,7 +23,10 @@ SERVICE = Subject(
     layers={"files": SETUP.layers["files"], **{kind: _make_service_layer_driver(kind) for kind in parse.READERS}},
     look_script=read_scripts("layers/service/look_mount.sh", "layers/service/look.sh"),
     act_script=read_scripts(
-        "layers/service/act_mount.sh", "layers/service/large_attributes.sh", "layers/service/act.sh"
+        "node/smb_listeners.sh",
+        "layers/service/act_mount.sh",
+        "layers/service/large_attributes.sh",
+        "layers/service/act.sh",
     ),
     look_calls=steps.service_probe_argvs,
     files=lambda config, _: render_fence_files(config),

@@ -111,9 +111,12 @@ force_units() { # UNIT...: as stop_units, but a mount unit that is busy loses it
 reversed() { local order='' word; for word; do order="$word $order"; done; printf '%s' "$order"; }
 
 add_address() { # ADDRESS/PREFIX INTERFACE UNIT...: clients find them all
-	local address="$1" device="$2" unit added
+	local address="$1" device="$2" unit added smbd_unit=''
 	shift 2
-	for unit; do unit_runs "${unit%.service}" || systemctl -q is-active "$unit" || { printf '%s does not run\n' "$unit"; return 76; }; done
+	for unit; do
+		unit_runs "${unit%.service}" || systemctl -q is-active "$unit" || { printf '%s does not run\n' "$unit"; return 76; }
+		case $unit in smbd.service | smb.service) smbd_unit=$unit ;; esac
+	done
 	set -- "$address"
 	[ "$device" != - ] || device_to "${1%/*}" || { printf 'no interface of this node is in the network of %s\n' "$1"; return 1; }
 	! lacks_carrier "$device" || { printf '%s has no carrier: check its cable and its switch\n' "$device"; return 1; }
@@ -127,9 +130,13 @@ add_address() { # ADDRESS/PREFIX INTERFACE UNIT...: clients find them all
 	case $1 in
 	*:*) # the kernel itself tells the neighbours, once it has seen that nobody else has the address
 		printf 1 >"/proc/sys/net/ipv6/conf/$device/ndisc_notify"
-		ip addr add "$1" dev "$device" && await 5 is_settled "${1%/*}" ;;
-	*) ip addr add "$1" brd + dev "$device" && tell_neighbours "${1%/*}" "$device" ;;
+		ip addr add "$1" dev "$device" && await 5 is_settled "${1%/*}" && rebind_smbd ;;
+	*) ip addr add "$1" brd + dev "$device" && rebind_smbd && tell_neighbours "${1%/*}" "$device" ;;
 	esac
+}
+rebind_smbd() { # reads $smbd_unit. With `bind interfaces only`, smbd listens only at the addresses that were there at its start
+	[ -n "$smbd_unit" ] && smb_port_is_bound || return 0
+	service stop "$smbd_unit" && service start "$smbd_unit" && await 30 smb_port_is_bound
 }
 is_settled() { case $(ip -o addr show to "$1") in *tentative*) return 1 ;; esac; }
 

@@ -15,6 +15,7 @@ from orchestrator.config.stack_sections import SambaSection
 from orchestrator.file_server.samba import files
 from orchestrator.file_server.settings import write_settings_argv
 from orchestrator.file_server.shares import apply_shares_argv, top_folders, trial
+from orchestrator.file_server.shares.visit import Visit
 from orchestrator.file_server.users.settings import identity_global_lines
 from orchestrator.layers.profiles import SERVICE_PROFILE
 from orchestrator.node import look, steps
@@ -62,9 +63,9 @@ class Samba:
     def refusals(self, shares, *, serves=True, thorough=False):
         """What the trial of the shares finds."""
         config = self.config(shares)
-        call = shlex.join(trial.trial_call(config, serves=serves, thorough=thorough))
-        said = self.node.run("sh", stdin=f"{trial.SCRIPT}\n{call}", check=True).stdout
-        return list(trial.parse_trial(config, self.node.name, said, serves=serves))
+        visit = Visit(config, self.node.name, with_shares=serves, with_exports=False)
+        calls = map(shlex.join, (*visit.calls, trial.trial_call(config, serves=serves, thorough=thorough)))
+        return trial.parse_trial(visit, self.node.run("sh", stdin="\n".join((trial.SCRIPT, *calls)), check=True).stdout)
 
     def tops(self, *, mends=False, **shares):
         """What `check` finds at the top folders, or what `up` says."""
