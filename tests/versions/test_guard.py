@@ -56,7 +56,7 @@ def store(tmp_path, monkeypatch):
     found = Mock(VersionStore)
     found.read_volume.return_value, found.list_snapshots.return_value = volume(use(50)), ([], [])
     found.active_versions.return_value, found.mounted_versions.return_value = [], []
-    found.is_released.return_value = found.is_inactive.return_value = False
+    found.is_released.return_value = found.is_inactive.return_value = found.passes_discards_down.return_value = False
     found.writes_per_second.return_value = 0
     return found
 
@@ -254,3 +254,14 @@ def test_a_version_that_gives_way_while_it_is_mounted_is_no_fault(store, monkeyp
     store.mount.side_effect, store.is_released.side_effect = NodeError("blkid: exit 2"), [False, True]
     assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
     store.mount.assert_called_once_with(1, guard.place_to_mount)
+
+
+def test_a_pool_that_passes_discards_down_is_changed_and_a_failure_is_reported(store, monkeypatch):
+    one = guard.Guard(SETTINGS, ONE, store)
+    turn(one, monkeypatch)
+    store.keep_discards_in_pool.assert_not_called()
+    store.passes_discards_down.return_value = True
+    store.keep_discards_in_pool.side_effect = NodeError("busy")
+    assert turn(one, monkeypatch)["own_failure"] == "busy"
+    store.passes_discards_down.return_value = False
+    assert turn(one, monkeypatch)["own_failure"] == ""

@@ -111,6 +111,7 @@ local_lvm() { "$@" --config global/use_lvmlockd=0; } # COMMAND...
 create_volume() { # as make_volume. A pool zeroes its new chunks, or the two copies would differ where nothing was written
 	[ $# -gt 4 ] || { local_lvm lvcreate -q -y -L "$4k" -n "$3-new" "$2"; return; }
 	local_lvm lvremove -q -y "$2" && # the half of a pool that an earlier try has left
-		local_lvm lvcreate -q -y --type thin-pool -L "$5k" --poolmetadatasize "$6k" --chunksize "$7k" --zero y -n "$3_pool" "$2" &&
+		local_lvm lvcreate -q -y --type thin-pool -L "$5k" --poolmetadatasize "$6k" --chunksize "$7k" --zero y \
+			--discards nopassdown -n "$3_pool" "$2" &&
 		local_lvm lvcreate -q -y --type thin -V "$4k" --thinpool "$3_pool" -n "$3-new" "$2"
 }

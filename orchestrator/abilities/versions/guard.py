@@ -122,6 +122,7 @@ class Guard:
     _tidying: Job = Factory(lambda: Job(30))
     _taking: Job = Factory(lambda: Job(300, rests_until=time.monotonic() + FIRST_TAKE_SECONDS))
     _activating: Job = Factory(lambda: Job(math.inf, rests_until=time.monotonic() + ACTIVATION_SECONDS))
+    _keeping_discards: Job = Factory(lambda: Job(60))
     _stop_failure: str = ""
     _are_shares_closed: bool = False
     _has_told: bool = False
@@ -276,6 +277,10 @@ class Guard:
             self._resuming.start(self.store.resume_after_killed_lvm)
         else:
             self._resuming.failure = ""
+        if volume is not None and volume.use.mode == "rw" and self.store.passes_discards_down(volume):
+            self._keeping_discards.start(self.store.keep_discards_in_pool)
+        else:
+            self._keeping_discards.failure = ""
         if volume is not None and (now >= self._tidy_at or self._tidying.failure):
             if self._tidying.is_free:
                 self._tidy_at = now + TIDY_SECONDS
@@ -324,6 +329,7 @@ class Guard:
             self._telling,
             self._tidying,
             self.hidden,
+            self._keeping_discards,
         )
         failures = self._stop_failure, *(job.failure for job in jobs), self.protection.failure, self.check.failure
         standing = (evolve(one, touches=(), cut=(), examples=one.examples[:1]) for one in self.protection.incidents)

@@ -43,6 +43,8 @@ LAST_FILE = Path(STATE, "last", "version")  # the time of the newest version
 
 STAMP = "%Y.%m.%d-%H.%M.%S"
 INFIX, UNFINISHED = "_version_", "_new"
+LAYOUT_TAG = "orchestrate-pool"
+"""Begins the tag of LVM that the disks of a pool have while that pool is made again."""
 
 
 def on_node_program(ability: str) -> tuple[str, ...]:

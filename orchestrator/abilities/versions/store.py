@@ -26,6 +26,8 @@ from states.abilities.versions.room import PoolUse, parse_pool_status
 HEAD_BYTES = 2 << 20
 UNFINISHED_SECONDS = 900
 MOUNT_OPTIONS = "ro,nosuid,nodev,noexec"
+CHECK_OPTIONS = 'thin_check_options=["-q","--clear-needs-check-flag"]'
+"""With the second option, which Debian 13 lacks, thin_check frees leaked chunks and does not fail."""
 XFS_SUPERBLOCK = struct.Struct(">100xH74xH")  # sb_versionnum and sb_qflags of xfs_format.h
 XFS_HAS_QUOTAS = 0x40
 XFS_QUOTAS = (
@@ -111,7 +113,7 @@ def write_lvm_settings() -> None:
     cluster's locks."""
     own = run("lvmconfig", "--typeconfig", "full", "devices/global_filter").strip().partition("=")[2].strip("[]")
     rejects = ",".join(filter(None, ('"r|^/dev/drbd|"', "" if own == '"a|.*|"' else own)))
-    settings = f"devices{{global_filter=[{rejects}]}} global{{use_lvmlockd=0}} backup{{archive=0}}"
+    settings = f"devices{{global_filter=[{rejects}]}} global{{use_lvmlockd=0 {CHECK_OPTIONS}}} backup{{archive=0}}"
     replace_file(places.LVM_SETTINGS_FILE, f"{settings}\n")
 
 
@@ -144,6 +146,11 @@ class VersionStore:
         mapped = status.words.partition(" ")[0] if status is not None else ""
         use = parse_pool_status(pool.sectors, pool.words)
         return ThinVolume(table.sectors * 512, int(mapped) * 512 if mapped.isdecimal() else 0, pool.name, use)
+
+    def passes_discards_down(self, volume: ThinVolume) -> bool:
+        """Whether the pool is set to do that, also if its present disk takes no discards."""
+        table = ask_device(volume.pool_device, table=True)
+        return table is not None and {"no_discard_passdown", "ignore_discard"}.isdisjoint(table.words.split())
 
     def writes_per_second(self) -> float:
         """Count the writes to the volume, which takes a second."""
@@ -252,15 +259,28 @@ class VersionStore:
             return False
         return True
 
+    def _pool(self) -> str:
+        """Return "GROUP/POOL"; "" if LVM has no such thin volume."""
+        name = self._lvm("lvs", "--noheadings", "-o", "pool_lv", "--select", f'lv_full_name="{self.volume}"').strip()
+        return name and f"{self.volume.partition('/')[0]}/{name}"
+
+    def keep_discards_in_pool(self) -> None:
+        """Let a discard free room in the pool, but not reach the disk. LVM keeps that setting.
+
+        While Linux passes a discard down, it counts one more user of each chunk, and may commit that count. After a power
+        cut, the pool then fails its check. If a version has that chunk, no option of thin_check mends it."""
+        self._lvm("lvchange", "-qq", "--discards", "nopassdown", self._pool())
+
     def activate_volume(self) -> None:
-        """Activate the volume as a boot does, which includes the check of the pool. A new disk has no such volume,
-        which is no error."""
-        pool = self._lvm("lvs", "--noheadings", "-o", "pool_lv", "--select", f'lv_full_name="{self.volume}"').strip()
-        if not pool:
+        """Activate the volume, which includes the check of the pool. A new disk has no such volume, which is no
+        error."""
+        if not (pool := self._pool()):
+            if f"{places.LAYOUT_TAG}=" in self._lvm("pvs", "--noheadings", "-o", "pv_tags"):
+                raise NodeError("the rebuild of that pool was interrupted")
             return
         # In the initramfs, udev kills a check after three minutes. LVM then refuses the pool while its parts are active.
         for suffix in ("_tmeta", "_tdata"):
-            part = f"{self.volume.partition('/')[0]}/{pool}{suffix}"
+            part = pool + suffix
             if (device := ask_device(places.mapper_name(part))) is not None and not device.open_count:
                 self._lvm("lvchange", "-qq", "--activate", "n", part)
         self._lvm("lvchange", "-qq", "--activate", "ay", self.volume)
