@@ -20,6 +20,7 @@ COMMANDS_WITH_CONFIG = (
     "move",
     "drill",
     "wipe",
+    "rebuild-pool",
     "fence-ack",
     "fence",
     "recover-splitbrain",

@@ -75,6 +75,7 @@ COMMANDS_BY_JOB = {
             "orchestrator.cli.ransomware",
             "Show what ransomware has damaged, restore it, or end the alarm.",
         ),
+        "rebuild-pool": ("orchestrator.cli.rebuild_pool", "Make a node's failed thin pool again, from the other node."),
         "journal": ("orchestrator.cli.journal", "Show what was done from this machine, and with what result."),
         "support-bundle": (
             "orchestrator.cli.support_bundle",

@@ -71,13 +71,14 @@ class NodeWork:
 @frozen
 class JobRequest:
     """`goal`: what each start reaches. `reboots`: the owner has asked for a reboot of each node. `resumed`: the
-    interrupted job that this one finishes, whose node comes first."""
+    interrupted job that this one finishes, whose node comes first. `arguments`: of the command, for typing it again."""
 
     kind: JobKind
     goal: Goal
     works: Sequence[NodeWork]
     reboots: bool = False
     resumed: Job | None = None
+    arguments: tuple[str, ...] = ()
 
 
 @frozen
@@ -92,7 +93,8 @@ async def run_rolling_job(site: JobSite, request: JobRequest, stopper: NodeStopp
     """Give each node its turn. Raises LeaseHeldError if another job is in the way, and what the steps raise."""
     resumed, turns = request.resumed, [work.node for work in request.works]
     done = [node for node in resumed.nodes_done if node not in turns] if resumed is not None else []
-    job = site.new_job(request.kind, turns[0], nodes=(*done, *turns), arguments=(REBOOT_FLAG,) * request.reboots)
+    arguments = request.arguments + (REBOOT_FLAG,) * request.reboots
+    job = site.new_job(request.kind, turns[0], nodes=(*done, *turns), arguments=arguments)
     if resumed is not None:
         job = evolve(job, stage=resumed.stage, doing=resumed.doing, boot_id=resumed.boot_id)
     facts = await _look_between_runs(site, job)

@@ -17,6 +17,7 @@ STOP_NODE = job_step("stop-node")
 INSTALL_UPDATES = _on_stopped_node("install-updates")
 MAKE_THIN = _on_stopped_node("make-thin")
 EXTEND_POOL = job_step("extend-pool")
+REBUILD_POOL = job_step("rebuild-pool", rules=("stopped-for-work", "erase-beside-a-good-copy"))
 REBOOT_NODE = _on_stopped_node("reboot-node")
 START_NODE = job_step("start-node")
 
@@ -28,6 +29,7 @@ class Rolling(Enum):
     OLD_PACKAGES = "OldPackages"
     THICK_VOLUME = "ThickVolume"
     SMALL_POOL = "SmallPool"
+    FAILED_POOL = "FailedPool"
     NEEDS_REBOOT = "NeedsReboot"
     NEEDS_START = "NeedsStart"
     DONE = "Done"
@@ -40,17 +42,21 @@ TABLE = (
     #   event              from            to              by  step             on
     Row("stop_node",       R.RUNNING,      R.OLD_PACKAGES, US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.OLD_PACKAGES, because="a package restarts its daemons", doing="being stopped"),
     Row("stop_to_convert", R.RUNNING,      R.THICK_VOLUME, US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.THICK_VOLUME, because="LVM converts only a volume that is not in use", doing="being stopped"),
+    Row("stop_to_rebuild", R.RUNNING,      R.FAILED_POOL,  US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.FAILED_POOL, because="it gets a new disk", doing="being stopped"),
     Row("stop_to_reboot",  R.RUNNING,      R.NEEDS_REBOOT, US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.NEEDS_REBOOT, because="it is to reboot", doing="being stopped"),
     Row("stop_to_restart", R.RUNNING,      R.NEEDS_START,  US, STOP_NODE,       ONE, when=lambda turn: turn.needs is R.NEEDS_START, because="it is to start anew", doing="being stopped"),
     Row("install_updates", R.OLD_PACKAGES, R.NEEDS_REBOOT, US, INSTALL_UPDATES, ONE, because="apt offers updates", doing="installing its updates"),
     Row("make_thin",       R.THICK_VOLUME, R.SMALL_POOL,   US, MAKE_THIN,       ONE, because="versions need a thin volume", doing="getting its thin pool"),
     Row("extend_pool",     R.SMALL_POOL,   R.NEEDS_START,  US, EXTEND_POOL,     ONE, because="versions need room in the pool", doing="getting a larger pool"),
+    Row("rebuild_pool",    R.FAILED_POOL,  R.NEEDS_START,  US, REBUILD_POOL,    ONE, because="LVM cannot activate the pool, and the owner has given it up", doing="getting a new thin pool"),
     Row("reboot_node",     R.NEEDS_REBOOT, R.NEEDS_START,  US, REBOOT_NODE,     ONE, because="an update needs that, or the owner has asked for it", doing="rebooting"),
     Row("start_node",      R.NEEDS_START,  R.DONE,         US, START_NODE,      ONE, because="nothing is left to do on it", doing="being started"),
 )
 # fmt: on
 STOPPING_STAGES = frozenset({"", *(row.event for row in TABLE if row.step is STOP_NODE)})
-WORKING_STAGES = frozenset(row.event for row in TABLE if row.step in (INSTALL_UPDATES, MAKE_THIN, EXTEND_POOL))
+WORKING_STAGES = frozenset(
+    row.event for row in TABLE if row.step in (INSTALL_UPDATES, MAKE_THIN, EXTEND_POOL, REBUILD_POOL)
+)
 
 
 @frozen
@@ -85,7 +91,7 @@ class Turn:
 def rolling_state(turn: Turn, node: NodeFacts) -> Rolling:
     """Return the state of a turn. A node that something else has started meanwhile has to be stopped again."""
     runs = any(side.configured for _, side in node.sides)
-    is_stop_undone = runs and turn.needs in (R.OLD_PACKAGES, R.THICK_VOLUME, R.NEEDS_REBOOT)
+    is_stop_undone = runs and turn.needs in (R.OLD_PACKAGES, R.THICK_VOLUME, R.FAILED_POOL, R.NEEDS_REBOOT)
     return R.RUNNING if turn.needs_stop or is_stop_undone else turn.needs
 
 

@@ -23,6 +23,7 @@ class JobKind(Enum):
     RESTART = "restart", "the rolling restart", "restart --rolling"
     CONVERSION = "conversion", "the conversion", "up --convert-volumes"
     UPGRADE = "upgrade", "the upgrade to DRBD 9", "up"
+    POOL = "pool", "the rebuild of a thin pool", "rebuild-pool"
     DRILL = "drill", "the drill", "drill"
     BACKUP = "backup", "the backup", "backups now"
     OWN_BACKUP = "own-backup", "the backup with your own program", "backup"
@@ -40,7 +41,7 @@ class JobKind(Enum):
         return kind
 
 
-ROLLING_KINDS = frozenset({JobKind.UPDATE, JobKind.RESTART, JobKind.CONVERSION, JobKind.UPGRADE})
+ROLLING_KINDS = frozenset({JobKind.UPDATE, JobKind.RESTART, JobKind.CONVERSION, JobKind.UPGRADE, JobKind.POOL})
 """They stop one node after the other, and share a table and a record."""
 RESTORING_KINDS = frozenset({JobKind.RESTORE, JobKind.BACKUP_RESTORE, JobKind.PUT_BACK})
 """Only their record shows that files are still missing or half written, so no other command ends it in passing."""

@@ -7,15 +7,20 @@ from enum import Enum, auto
 from attrs import evolve, frozen
 
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Goal
+from states.model.goal import Goal, WantedResource
 from states.model.job import RESTORING_KINDS, ROLLING_KINDS, Job, JobKind, JobRecord
-from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command
-from states.model.state_enums import Direction, Role
+from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_decision, orchestrate_command
+from states.model.state_enums import Direction, DiskState, Role
 from states.rules.backup import refuse_backup
+from states.rules.doubted_disk import REASON_BY_RECORD
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
 
 GIVE_UP_FLAG = "--give-up-restores"
 REBOOT_FLAG = "--reboot"
+ERASE_RULE = "erase-beside-a-good-copy"
+SERVE_OTHER_COPY_FIRST = advise_decision(
+    "serve from the other node's copy first, or repair this pool", "A failed pool after a blackout"
+)
 SEE_WHAT_RUNS = Advice("to see what runs", STATUS)
 
 
@@ -225,7 +230,32 @@ def _refuse_crash_of_only_copy(asked: RuleContext) -> tuple[str, Advice] | None:
     return None if asked.resource_pair.is_connected_and_in_sync else (seen, SEE_WHAT_RUNS)
 
 
+def refuse_erasing_without_other_copy(
+    facts: ClusterFacts, wanted: WantedResource, node: str
+) -> tuple[str, Advice] | None:
+    """Refuse to erase the copy of `node` unless another node serves from a good one. UpToDate alone is not enough: only
+    the rules for becoming Primary ask whether `node` may have written later."""
+    whys = [_why_copy_is_no_source(facts.node(one), wanted.name) for one in wanted.nodes if one != node]
+    if not all(whys):
+        return None
+    return "; ".join(whys), SERVE_OTHER_COPY_FIRST
+
+
+def _why_copy_is_no_source(node: NodeFacts, resource: str) -> str:
+    if not node.reachable:
+        return f"{node.name} cannot be reached: {node.why}"
+    side = node.side(resource)
+    if side.disk is not DiskState.UP_TO_DATE:
+        return f"the copy on {node.name} is {side.disk.value if side.configured else 'not in use'}"
+    if side.role is not Role.PRIMARY or side.suspended:
+        return f"{node.name} does not serve, so its copy may not be the newest"
+    if any(one.touched or one.record in REASON_BY_RECORD for one in side.volumes):
+        return f"the disk of {node.name} was changed or replaced behind DRBD's back"
+    return ""
+
+
 RULES = (
+    SafetyRule(ERASE_RULE, lambda asked: refuse_erasing_without_other_copy(asked.facts, asked.wanted, asked.step.node)),
     SafetyRule("stopped-for-work", _refuse_work_on_running_node),
     SafetyRule("backup-of-a-whole-copy", _refuse_snapshot_of_lacking_copy),
     SafetyRule("write-where-primary", _refuse_writes_on_secondary),

@@ -18,6 +18,7 @@ TURNS = {
         "stop_to_convert make_thin extend_pool start_node",
     ),
     "extension": (Turn((Rolling.SMALL_POOL,), needs_stop=False), "extend_pool start_node"),
+    "pool": (Turn((Rolling.FAILED_POOL,)), "stop_to_rebuild rebuild_pool start_node"),
     "reboot": (Turn(needs_reboot=True), "stop_to_reboot reboot_node start_node"),
     "restart": (Turn(), "stop_to_restart start_node"),
 }
@@ -44,7 +45,7 @@ def test_the_turns_take_every_row():
     assert {event for _, events in TURNS.values() for event in events.split()} == {row.event for row in rolling.TABLE}
 
 
-@pytest.mark.parametrize("name", ["update", "conversion", "reboot"])
+@pytest.mark.parametrize("name", ["update", "conversion", "pool", "reboot"])
 def test_a_node_that_was_started_meanwhile_is_stopped_again(config, name):
     turn = evolve(TURNS[name][0], needs_stop=False)
     assert next_rolling_row(turn, facts_of(config).node(ONE)).step is rolling.STOP_NODE

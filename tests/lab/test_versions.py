@@ -301,26 +301,6 @@ def test_a_pool_whose_check_fails_only_during_the_boot_comes_back_by_itself(pair
     until_whole(pair)
 
 
-def test_a_damaged_pool_is_named_and_made_again_by_the_manual(pair):
-    wanted = describe_files(pair)
-    run_well(pair, "down", "--node", N2)
-    damage = "dd if=/dev/urandom of=/dev/mapper/pair-r0_pool_tmeta bs=4k count=1 oflag=direct"
-    pair.lab.run(N2, f"sync; dmsetup suspend pair-r0_pool-tpool && {damage}", check=True)
-    pair.lab.power_off(N2)
-    pair.lab.power_on(N2)
-    until(lambda: "thin-pool-inactive" in alarms(pair), "the pool is named")
-    print(said := pair.run("status").out)
-    assert "explain thin-pool-inactive" in said
-    assert "--convert-volumes" not in said
-    disk = pair.sh(N2, "pvs --noheadings -o pv_name --select vg_name=pair 2>/dev/null").strip()
-    pair.lab.run(N2, f"vgremove -ff -y --config global/use_lvmlockd=0 pair && wipefs -a {disk}", check=True)
-    run_well(pair, "up")
-    until_whole(pair)
-    until(lambda: "thin-pool-inactive" not in alarms(pair), "the alarm clears")
-    take(pair)
-    assert describe_files(pair) == wanted
-
-
 def has_lost_a_disk(pair):
     """Both nodes are asked, because GFS2 can crash the kernel of one at once."""
     return any("ds:Diskless/" in pair.lab.run(node, "cat /proc/drbd").stdout for node in (N1, N2))

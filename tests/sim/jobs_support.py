@@ -153,6 +153,11 @@ async def with_thick_volumes(pair, programs):
         programs.volumes[node] = evolve(volume, pool="", pool_kib=0, free_kib=2 * volume.kib)
 
 
+async def with_failed_pool(pair, programs):
+    await with_abilities(pair, programs)
+    programs.pools[NAMES[1]] = evolve(programs.pools[NAMES[1]], is_active=False)
+
+
 async def with_stopped_pair_to_fill(pair, programs):
     await pair.type("down")
     await with_abilities(pair, programs)
@@ -178,6 +183,12 @@ JOBS = {
             programs.done.count("make_thin") == 2 and all(one.is_ready for one in programs.volumes.values())
         ),
         with_thick_volumes,
+    ),
+    "pool": JobCase(
+        ("rebuild-pool", NAMES[1], "--yes"),
+        3,
+        lambda pair, programs: programs.done.count("rebuild_pool") == 1 and pair.runs_drbd(1),
+        with_failed_pool,
     ),
     "drill": JobCase(("drill", "--yes"), 4, lambda pair, _: len(pair.crashed) == 1, mock.AsyncMock()),
     "backup": JobCase(("backups", "now"), 3, lambda _, programs: "backup" in programs.done),

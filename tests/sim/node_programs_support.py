@@ -16,7 +16,7 @@ from orchestrator.abilities.backup import get_back, start
 from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
 from orchestrator.abilities.ransomware import job as ransomware
 from orchestrator.abilities.snapshots import view
-from orchestrator.abilities.versions import convert, pair, restore, take
+from orchestrator.abilities.versions import convert, failed_pool, pair, restore, take
 from orchestrator.abilities.versions.paths import PathInMount
 from orchestrator.cli import backup_files, common, history, versions
 from orchestrator.config import validate_versions
@@ -29,6 +29,7 @@ from orchestrator.node_call import NodeShell, call_node, output_of
 from states.abilities.backup.record import BackupRecord, GoodBackup
 from states.abilities.backup.restore import StoredBackup
 from states.abilities.ransomware.incident import Client, Incident
+from states.abilities.versions.failed_pool import PoolOnDisk
 from states.abilities.versions.layout import BackingVolume
 from states.abilities.versions.problems import GuardReport, NamedPool
 from states.abilities.versions.room import PoolUse
@@ -56,6 +57,7 @@ class NodePrograms:
         self.incident, self.last_plan = INCIDENT, {}
         thin = BackingVolume("", "", "pair/r0", 80 << 20, 0, "pair/pool", 200 << 20, (2, 3, 31), True)
         self.volumes = {node: evolve(thin, node=node) for node in NAMES}
+        self.pools = {node: PoolOnDisk(node, "pair/r0", "pool", True, (OLD_VERSION,)) for node in NAMES}
 
     async def change(self, transport, node, what):
         await reach(transport, node)
@@ -70,6 +72,8 @@ class NodePrograms:
             self.volumes[shell.node] = evolve(volume, pool="pair/pool", pool_kib=volume.kib)
         elif word == "extend_pool":
             self.volumes[shell.node] = evolve(volume, pool_kib=int(words[1]))
+        elif word == "rebuild_pool":
+            self.pools[shell.node] = evolve(self.pools[shell.node], is_active=True, versions=())
         elif word == "finish":
             self.versions.append(int(words[2]))
         elif word == "show_incidents":
@@ -83,9 +87,13 @@ class NodePrograms:
     async def reports(self, _config, _transport, nodes):
         pool = PoolUse(200 * GIB, 100 * GIB, 10.0)
         report = GuardReport("", None, 80 * GIB, 80 * GIB, tuple(self.versions), OLD_VERSION)
-        return {
-            node: mock.Mock(report=evolve(report, node=node, pool=NamedPool(node, "pair/pool", pool))) for node in nodes
-        }
+
+        def report_of(node):
+            if not self.pools[node].is_active:
+                return GuardReport(node, is_inactive=True, activation_failure="Manual repair required!")
+            return evolve(report, node=node, pool=NamedPool(node, "pair/pool", pool))
+
+        return {node: mock.Mock(report=report_of(node), pools=()) for node in nodes}
 
     async def versions_program(self, transport, node, what, word, *_, writes=True, **__):
         if what == "read its versions":
@@ -138,6 +146,10 @@ class NodePrograms:
         async def volume(_config, _transport, node):
             return self.volumes[node]
 
+        async def read_pool(remote, node):
+            await reach(remote.transport, node)
+            return self.pools[node]
+
         def parse_path(config, text):
             return PathInMount(next(iter(config.mounts)), (text.partition("/")[2],), "files")
 
@@ -149,6 +161,7 @@ class NodePrograms:
         with ExitStack() as stack:
             for owner, name, stand_in in (
                 (NodeShell, "call", method(self.shell)),
+                (failed_pool, "read_pool", read_pool),
                 (convert, "read_backing_volume", volume),
                 *((module, "read_reports", self.reports) for module in (take, pair, get_back)),
                 *((module, "run_on_node", self.versions_program) for module in (restore, pair, ransomware)),

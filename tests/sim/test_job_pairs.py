@@ -13,7 +13,7 @@ from tests.sim.jobs_support import JOBS, both_layouts, on_pair_with_programs
 from tests.sim.node_programs_support import ABILITIES, NAMES
 
 COMMANDS = {
-    **{name: about.words for name, about in JOBS.items() if name not in ("conversion", "rebuild")},
+    **{name: about.words for name, about in JOBS.items() if name not in ("conversion", "pool", "rebuild")},
     "up": ("up",),
     "down": ("down", "--node", NAMES[1]),
     "apply": ("up", "--apply-config"),
@@ -22,7 +22,7 @@ COMMANDS = {
 }
 ALL = set(COMMANDS) - {"version", "wipe-versions"}
 REFUSED = {
-    **dict.fromkeys(("update", "restart", "conversion", "drill", "rebuild"), ALL),
+    **dict.fromkeys(("update", "restart", "conversion", "pool", "drill", "rebuild"), ALL),
     "restore": {"update", "restart", "drill", "restore", "down", "apply", "wipe-versions"},
     "undo-damage": {"update", "restart", "drill", "undo-damage", "down", "apply", "wipe-versions"},
     "backup-restore": {"update", "restart", "drill", "backup-restore", "down", "apply"},
@@ -47,6 +47,9 @@ def test_a_job_keeps_away_just_the_commands_that_would_collide(tmp_path, layout,
                 said = await pair.type(*words, code=None)
                 if said.code == 75:
                     assert f"{name[1:]} (" in said.err, said
+                    refused.add(command)
+                elif job == "pool" and command in ("restore", "backup-restore"):  # a node without a pool is enough
+                    assert (said.code, "version-needs-room" in said.err) == (3, True), said
                     refused.add(command)
 
     async def act(pair, programs):

@@ -209,7 +209,6 @@ def test_a_pool_without_a_guard_is_named_by_what_fills():
         (report(pool=use(8), writable_bytes=3 * GIB), ["thin-pool-full"]),
         (report(audit_failure="full"), ["audit-failed"]),
         (GuardReport(ONE, is_inactive=True), []),
-        (GuardReport(ONE, is_inactive=True, activation_failure="damaged"), ["thin-pool-inactive"]),
         (report(pool=use(4), stopped_by=OTHER, writable_bytes=0), []),
         (report(pool=use(0.5), versions=(), lost_at=NOW - HOUR), ["thin-pool-full", "versions-lost"]),
         (report(lost_at=NOW - 2 * DAY), []),

@@ -26,6 +26,7 @@ from states.abilities.versions.problems import (
     VERSIONS_LOST,
     WRITES_STOPPED,
     GuardReport,
+    inactive_pool_problem,
     marked_version_problem,
     missed_version_problems,
     pool_problem,
@@ -39,6 +40,7 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger
 from states.model.problem import Problem
 from states.model.state_enums import Role
+from states.rules.jobs import refuse_erasing_without_other_copy
 
 
 def _has_unguarded_volumes(config: Config) -> bool:
@@ -73,6 +75,12 @@ def _missed_versions(question: Question, resource: str, reports: list[GuardRepor
     return found if pair.is_connected_and_in_sync else []  # a copy that is behind has its own alarm
 
 
+def _inactive_pool(question: Question, resource: str, report: GuardReport) -> Problem:
+    wanted = question.config.wanted_resource_state(resource)
+    refused = refuse_erasing_without_other_copy(question.facts, wanted, report.node)
+    return inactive_pool_problem(report, has_other_copy=refused is None)
+
+
 async def _ask_versions(question: Question) -> Answer:
     config, resource = question.config, versioned_resource(question.config)
     if config.versions is None:
@@ -81,6 +89,7 @@ async def _ask_versions(question: Question) -> Answer:
     reports = [answer.report for answer in answers.values() if answer.report is not None]
     nodes = (question.facts.node(name) for name, answer in answers.items() if answer.report is None)
     found = [
+        *(_inactive_pool(question, resource, one) for one in reports if one.activation_failure),
         *version_problems(resource, reports, question.now, config.versions.every_hours),
         *filter(None, [marked_version_problem(resource, reports, format_utc)]),
         *_missed_versions(question, resource, reports),

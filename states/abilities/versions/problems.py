@@ -14,6 +14,7 @@ from states.abilities.versions.schedule import HOUR_SECONDS
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_decision, advise_edit, advise_repair, orchestrate_command
 from states.model.size_format import format_size
+from states.rules.jobs import SERVE_OTHER_COPY_FIRST
 
 THIN_POOL_FULL = ProblemKind("thin-pool-full", Severity.WARNING)
 THIN_POOL_SMALL = ProblemKind("thin-pool-small", Severity.NOTICE)
@@ -146,6 +147,18 @@ def unguarded_problem(node: str, *, is_installed: bool) -> Problem:
     return Problem(VERSIONS_UNGUARDED, node, what, seen, start if is_installed else Advice("to install it", UP))
 
 
+def inactive_pool_problem(report: GuardReport, *, has_other_copy: bool) -> Problem:
+    """Return the problem that a node's pool cannot be activated. `has_other_copy`: the other node serves a good one."""
+    node = report.node
+    what = f"LVM cannot activate the thin pool on {node}, so DRBD has no disk there"
+    if has_other_copy:
+        cost = f"The previous versions on {node} are lost, so the command asks first"
+        advice = Advice("to make it again from the other copy", orchestrate_command("rebuild-pool", node), cost=cost)
+    else:
+        advice = SERVE_OTHER_COPY_FIRST
+    return Problem(THIN_POOL_INACTIVE, node, what, report.activation_failure, advice)
+
+
 def stopped_problem(resource: str, reports: Sequence[GuardReport]) -> Problem | None:
     """Return the problem that the clients' writes are stopped. It names the files that were being written."""
     stopped = next((one for one in reports if one.stopped_by), None)
@@ -167,7 +180,8 @@ def stopped_problem(resource: str, reports: Sequence[GuardReport]) -> Problem | 
 
 
 def version_problems(resource: str, reports: Sequence[GuardReport], now: float, every_hours: int) -> Iterator[Problem]:
-    """Yield the problems that the guards' reports show, but for a stop. `reports`: of the nodes whose guards run."""
+    """Yield the problems that the guards' reports show, but for a stop and an inactive pool. `reports`: of the nodes
+    whose guards run."""
     stopped = next((one for one in reports if one.stopped_by), None)
     for one in reports:
         yield from _problems_of_node(one, now, is_stopped=stopped is not None)
@@ -229,11 +243,7 @@ def _describe_lateness(lasts: Sequence[int], now: float) -> str:
 
 def _problems_of_node(report: GuardReport, now: float, *, is_stopped: bool) -> Iterator[Problem]:
     node, pool = report.node, report.pool
-    if report.activation_failure:
-        what = f"LVM cannot activate the thin pool on {node}, so DRBD has no disk there"
-        advice = advise_decision(f"make the pool on {node} again, from the other node's copy", "thin-pool-inactive")
-        yield Problem(THIN_POOL_INACTIVE, node, what, report.activation_failure, advice)
-    elif not report.holds_versions and not report.is_inactive:
+    if not report.holds_versions and not report.is_inactive:
         seen = "its volume is not thin" if pool is None else f"its pool {pool.name} is too small for its volume"
         yield Problem(NO_NEW_VERSIONS, node, "it cannot have versions yet", seen, Advice("to change that", CONVERT))
     if pool is not None and (not report.versions or pool.use.mode != "rw"):

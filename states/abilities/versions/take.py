@@ -16,7 +16,7 @@ WORTH_A_TRIM_BYTES = 16 * MIB
 
 
 def refusal(what: str, seen: str, advice: str | Advice) -> Refused:
-    """Return a refusal by version-needs-room, the one rule about versions."""
+    """Return a refusal by version-needs-room."""
     return Refused("version-needs-room", what, seen, advice)
 
 
