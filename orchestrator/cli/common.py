@@ -15,7 +15,14 @@ import click
 
 from orchestrator.config import Config, load
 from orchestrator.config.on_node_paths import NODE_CONFIG
-from orchestrator.errors import ConfigError, UserDeclinedError
+from orchestrator.drbd.adopt.in_force import are_defaults_known_in_force
+from orchestrator.drbd.adopt.run_surveys import (
+    ConfigToApply,
+    complete_config_to_apply,
+    settle_defaults_by_nodes,
+    survey_and_complete_config,
+)
+from orchestrator.errors import ConfigError, RefusedError, UserDeclinedError
 from orchestrator.node.lease import describe_this_run, new_run_id, own_holder_id
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.redacting_transport import RedactingTransport, SecretRedactor
@@ -50,25 +57,51 @@ cluster.toml cannot be read: No such file or directory
 def read_config(obj: dict[str, Path | None]) -> Config:
     """The configuration the command line names. A mistake in the file raises ConfigError before any connection is made.
     What the file leaves to the nodes is read from them: RefusedError if none answers."""
+    config = _load_named_config(obj)
+    return anyio.run(complete_config_from_nodes, config) if _leaves_something_to_nodes(config) else config
+
+
+def read_config_to_apply(obj: dict[str, Path | None]) -> ConfigToApply:
+    """The same for `up` and its plan, which also need DRBD's secret."""
+
+    async def complete(config: Config) -> ConfigToApply:
+        async with _own_transport(config) as transport:
+            return await complete_config_to_apply(config, transport, journal_path(config))
+
+    return anyio.run(complete, _load_named_config(obj))
+
+
+def _load_named_config(obj: dict[str, Path | None]) -> Config:
     path = obj["config"] or Path("cluster.toml")
     if path == Path("cluster.toml") and not os.path.lexists(path):
         if not os.access(NODE_CONFIG, os.R_OK):
             raise ConfigError(NO_CONFIG_MESSAGE)
         path = NODE_CONFIG
-    config = load(path)
-    return anyio.run(complete_config_from_nodes, config) if config.resources_without_disk_keys else config
+    return load(path)
+
+
+def _leaves_something_to_nodes(config: Config) -> bool:
+    return bool(config.resources_without_disk_keys) or not are_defaults_known_in_force(config, journal_path(config))
 
 
 async def complete_config_from_nodes(config: Config) -> Config:
     """Return the configuration, completed with the settings that the file leaves to the nodes. Raises ConfigError and
     RefusedError."""
-    if not config.resources_without_disk_keys:
+    if not _leaves_something_to_nodes(config):
         return config
-    from orchestrator.drbd.adopt.run_surveys import survey_and_complete_config
+    async with _own_transport(config) as transport:
+        config = await survey_and_complete_config(config, transport)
+        try:
+            return await settle_defaults_by_nodes(config, transport, journal_path(config))
+        except RefusedError:  # no node answers, which each command reports in its own way
+            return config
 
+
+@asynccontextmanager
+async def _own_transport(config: Config) -> AsyncIterator[Transport]:
     transport = make_transport(config)
     try:
-        return await survey_and_complete_config(config, transport)
+        yield transport
     finally:
         with anyio.CancelScope(shield=True), anyio.move_on_after(5):
             await transport.aclose()
@@ -138,14 +171,10 @@ def make_transport(config: Config) -> Transport:
 @asynccontextmanager
 async def connect_to_nodes(config: Config, *, compare: bool = True) -> AsyncIterator[NodeScriptRunner]:
     """Connections to the nodes for the length of one command. All are closed at its end."""
-    transport = make_transport(config)
-    try:
+    async with _own_transport(config) as transport:
         context = click.get_current_context(silent=True)
         who = describe_this_run((context.info_name if context is not None else None) or "up", wall_clock())
         yield NodeScriptRunner(config, transport, anyio.current_time, compare, who)
-    finally:
-        with anyio.CancelScope(shield=True), anyio.move_on_after(5):
-            await transport.aclose()
 
 
 async def connect_and_look_at_nodes(config: Config) -> ClusterFacts:

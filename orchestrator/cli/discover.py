@@ -46,7 +46,7 @@ async def discover_cluster(
             answers.surveys |= more.surveys
             answers.silent |= more.silent
     if not answers.surveys:
-        raise RefusedError(no_node_answers_refusal(answers))
+        raise RefusedError(no_node_answers_refusal(answers.silent))
     names = node_names_from_surveys(typed, answers.surveys, answers.silent)
     _require_usable_nodes(typed, names, answers)
     by_name = {name: typed[text] for text, name in names.items()}

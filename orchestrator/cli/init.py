@@ -22,7 +22,7 @@ from orchestrator.cli.common import connect_to_nodes
 from orchestrator.cli.discover import BlankServersError, discover_cluster
 from orchestrator.cli.init_from_sheet import write_rebuilt_pair
 from orchestrator.cli.init_new_pair import NewPairOptions, require_usable_options, write_new_pair
-from orchestrator.cli.passwords import password_option
+from orchestrator.cli.passwords import password_option, text_or_file
 from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config
 from orchestrator.drbd.adopt.generate_config import (
@@ -54,8 +54,18 @@ from states.rules.other_cluster_managers import find_resource_manager
 @click.option("--bmc-user", metavar="USER", help="The user of the BMCs.")
 @password_option
 @click.option("--witness", metavar="USER@HOST", help="A witness in place of the BMCs, or `none`.")
-@click.option("--alerts", metavar="URL", help="Where alerts go: a URL of Apprise, a webhook, or `nowhere`.")
-@click.option("--backup-to", metavar="REPOSITORY", help="Where backups go: a repository of restic, or `nowhere`.")
+@click.option(
+    "--alerts",
+    metavar="URL",
+    callback=text_or_file,
+    help="Where alerts go: a URL of Apprise, a webhook, or `nowhere`. @FILE reads it.",
+)
+@click.option(
+    "--backup-to",
+    metavar="REPOSITORY",
+    callback=text_or_file,
+    help="Where backups go: a repository of restic, or `nowhere`. @FILE reads it.",
+)
 @click.option("--replication", metavar="NETWORK", help="The network for the copy. Default: the fastest other one.")
 @click.option("--share", metavar="NAME", help="The name of the share. Default: files.")
 @click.option("--name", metavar="NAME", help="The name of the pair. Default: the start of the nodes' names.")

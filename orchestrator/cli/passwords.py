@@ -1,8 +1,9 @@
-"""Reads a password for Samba from the terminal or from stdin."""
+"""Reads a password from the terminal, from stdin or from a file."""
 
 from __future__ import annotations
 
 import sys
+from pathlib import Path
 
 import click
 
@@ -10,6 +11,16 @@ from orchestrator.errors import ConfigError
 from orchestrator.file_server.users.valid_names import LONGEST_PASSWORD_BYTES, why_no_new_password, why_no_password
 
 password_option = click.option("--password-stdin", is_flag=True, help="Read the password from stdin, and do not ask.")
+
+
+def text_or_file(_context: click.Context, _option: click.Parameter, value: str | None) -> str | None:
+    """Read the value of an option from FILE if it is @FILE, because every user can see a command line."""
+    if value is None or not value.startswith("@"):
+        return value
+    try:
+        return Path(value[1:]).read_text("utf-8-sig", errors="replace").strip()
+    except OSError as error:
+        raise click.BadParameter(f"{value[1:]} cannot be read: {error.strerror}") from error
 
 
 def read_new_password(user: str, *, from_stdin: bool) -> str:

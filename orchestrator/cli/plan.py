@@ -15,7 +15,7 @@ from attrs import evolve
 from orchestrator.abilities.backup.nodes import nodes_with
 from orchestrator.abilities.preparation.look import read_preparation_plan
 from orchestrator.abilities.versions.full_copy import full_copy_findings
-from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, read_config
+from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, read_config, read_config_to_apply
 from orchestrator.cli.error_report import ErrorReport
 from orchestrator.cli.migrate import show_migration
 from orchestrator.config import Config
@@ -55,7 +55,7 @@ def plan(
     It changes nothing. The exit code is 0 if there is nothing to do, and 10 if there is something."""
     if (to and (down or apply_config)) or (offline and not to):
         raise click.UsageError("--to cannot be combined with --down or --apply-config, and --offline needs --to")
-    config = read_config(obj)
+    config = read_config(obj) if down or to else read_config_to_apply(obj).config
     if to:
         moved = offline or config.cluster.profile == to
         return show_migration(

@@ -28,12 +28,16 @@ from orchestrator.cli.common import (
     VERBOSE,
     confirm_or_abort,
     read_config,
+    read_config_to_apply,
     require_known_node,
     verbose_option,
 )
 from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
 from orchestrator.config.share_addresses import dns_records
+from orchestrator.drbd.adopt.in_force import record_defaults_in_force
+from orchestrator.drbd.adopt.settle_defaults import kept_default_problems
+from orchestrator.probes.set_up import close_config_with_passwords
 from orchestrator.render import (
     make_console,
     print_status_and_next_step,
@@ -100,7 +104,10 @@ def up(
     It says how to open the shares only once, and again if that changes. --verbose always says it."""
     if risks and not degraded:
         raise click.UsageError(f"{RISK_FLAG} works only with --degraded")
-    config = read_config(obj)
+    read = read_config_to_apply(obj)
+    config = read.config
+    if read.is_new_pair and close_config_with_passwords(config):  # later, a supervisor may read it as another user
+        click.echo(f"{config.path.name} has a password, so other users may no longer read it.", err=True)
     goal = evolve(
         config.build_goal(Direction.UP, apply_config, degraded=degraded),
         risks_old_data=risks,
@@ -110,8 +117,10 @@ def up(
     with open_invocation(obj, config, quiet=quiet) as typed:
         owner = _OwnerAtTerminal(config, may_ask=not as_json and sys.stdin.isatty(), quiet=quiet)
         outcome = bring_up(typed, goal, owner, waits=not no_wait, converts=convert_volumes)
+        record_defaults_in_force(config, typed.journal.path)
         introduction = NOTHING_NEW if as_json or quiet else _choose_introduction(typed, outcome)
         introduction.record(typed.journal)
+    outcome = _with_kept_defaults(config, outcome)
     records = [asdict(one) for one in dns_records(config)]
     more = {"dns_records": records} if records else None
     print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, introduction=introduction, more=more)
@@ -128,6 +137,11 @@ def _choose_introduction(typed: Invocation, outcome: RunOutcome) -> Introduction
         return whole
     has_only_repaired = goal.on_nodes and not typed.screen.has_shown_installation
     return whole.news(typed.journal) if outcome.sent and not has_only_repaired else NOTHING_NEW
+
+
+def _with_kept_defaults(config: Config, outcome: RunOutcome) -> RunOutcome:
+    kept = tuple(f"{one.what}: {one.evidence}; {one.remedy}" for one in kept_default_problems(config))
+    return outcome._replace(reached=GoalReached(outcome.reached.warnings + kept))
 
 
 @frozen

@@ -13,12 +13,14 @@ from orchestrator.config.errors import ConfigMistake, ConfigMistakesError
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.key_locations import KeyLocator
 from orchestrator.config.normalize_addresses_and_names import normalize_node_name_case, split_off_user_and_port
+from orchestrator.config.safe_defaults import apply_safe_defaults
 from orchestrator.config.section_builder import MOST_MISTAKES, SectionBuilder
 from orchestrator.config.sections import Config
 from orchestrator.config.shared_settings import read_shared_settings
 from orchestrator.config.stack_sections import FenceSection
 from orchestrator.config.tolerated_mistakes import (
     missing_fencing_warnings,
+    sample_password_problems,
     unexpanded_variable_warnings,
     unsafe_fence_agent_problems,
     unusable_address_problems,
@@ -76,7 +78,7 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
         Config, data, path=path, given=_explicit_resource_keys(data), ssh_given=_explicit_ssh_keys(data), found={}
     )
     config = apply_file_server_defaults(apply_service_defaults(normalize_node_name_case(config)))
-    config = apply_versions_defaults(config)
+    config = apply_safe_defaults(apply_versions_defaults(config))
     mistakes = [*reading.mistakes, *shared.reading.mistakes]
     lines = {one.line for one in mistakes}
     mistakes += [one for one in structurer.mistakes if one.line not in lines and (whole or not one.missing)]
@@ -96,6 +98,7 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
         *_mistakes_with_line_numbers(
             [
                 *unexpanded_variable_warnings(config),
+                *sample_password_problems(config),
                 *share_warnings(config),
                 *export_warnings(config),
                 *([] if mistakes else missing_fencing_warnings(config)),

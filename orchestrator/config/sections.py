@@ -13,6 +13,7 @@ from attrs import Factory, evolve, field, frozen
 
 from orchestrator.abilities.preparation.section import PrepareSection
 from orchestrator.arbiters.witness.section import WitnessSection
+from orchestrator.config.assumed_default import AssumedDefault
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.domain import DomainSection
 from orchestrator.config.export import ExportSection
@@ -149,7 +150,8 @@ class NodeSection:
     """The address for SSH. It can be a `Host` of `~/.ssh/config`; DRBD then needs a `replication_address`. Values: name
     or address."""
     replication_address: str = ""
-    """The address for DRBD and corosync. Empty: the same as `address`. Values: address."""
+    """The address for DRBD and corosync, which [do not encrypt](../guide/security.md#what-travels-how). Empty: the same
+    as `address`, which a new pair refuses if its clients are in that network. Values: address."""
     address_on_nodes: str = ""
     """With `on_nodes`: the address at which the other node reaches this node's sshd, on port 22. Set it if `address`
     works only on your machine. It should not be on the replication link. Values: name or address."""
@@ -233,10 +235,11 @@ class ResourceSection:
     boolean."""
     shared_secret: str = field(default="", repr=False)
     """DRBD's password between the nodes (cram-hmac-alg sha1), which `up` writes on both. Never shown or logged.
+    Without this key, `up` makes one up, and only the nodes have it. `""`: none.
     Values: up to 63 bytes (DRBD 8.4: 64), a [secret](../guide/security.md#secrets-outside-clustertoml)."""
     verify_alg: str = ""
-    """The checksum that [`orchestrate verify`](commands.md#verify) requires. `"crc32c"` is fast. Values: as in
-    drbd.conf(5), up to 63 characters."""
+    """The checksum that [`orchestrate verify`](commands.md#verify) requires. Without this key, `up` takes `"crc32c"`.
+    `""`: none. Values: as in drbd.conf(5), up to 63 characters."""
     csums_alg: str = field(default="", kw_only=True)
     """With this checksum, a resync skips equal blocks, so that a thin volume stays thin. With `[versions]`, empty means
     `"sha256"`. Values: as in drbd.conf(5), up to 63 characters."""
@@ -273,8 +276,8 @@ class ResourceSection:
     `"suspend-io"`."""
     fencing: str = ""
     """For a service with fence agents or a witness: whether
-    [DRBD freezes a node without its peer](../guide/two-servers.md#drbd-is-the-lock). Empty: DRBD does that if
-    `on_nodes` is set. Values: `"resource-and-stonith"`, `"dont-care"`."""
+    [DRBD freezes a node without its peer](../guide/two-servers.md#drbd-is-the-lock). Empty: it does.
+    Values: `"resource-and-stonith"`, `"dont-care"`."""
     size: str = ""
     """The minimum size of each backing disk. With it, `up` [grows](../guide/storage.md#growing-a-file-system) the
     resource to all the room that its disks have. Empty: nothing grows. Values: a size in M, G or T, such as
@@ -324,7 +327,8 @@ class Config:
     """A whole cluster.toml. `path` is where it was read; relative paths in it start there. `given`: the keys it has for
     each resource, as `port` and `resync.rate`: what it does not name is left as a node has it. `ssh_given`: the keys it
     has in [ssh] (as "") and in each [node.NAME]: what it does not name is left to ssh's own configuration. `found`: by
-    resource and node, where the nodes' own definitions have what cluster.toml does not say."""
+    resource and node, where the nodes' own definitions have what cluster.toml does not say. `assumed`: the safeguards
+    that it leaves to their defaults. `kept`: those that were taken back, because the nodes run without them."""
 
     cluster: ClusterSection
     node: dict[str, NodeSection]
@@ -349,6 +353,8 @@ class Config:
     given: dict[str, frozenset[str]] = Factory(dict)
     ssh_given: dict[str, frozenset[str]] = Factory(dict)
     found: dict[str, dict[str, ResourcePlacement]] = Factory(dict)
+    assumed: tuple[AssumedDefault, ...] = field(default=(), kw_only=True)
+    kept: tuple[AssumedDefault, ...] = field(default=(), kw_only=True)
 
     @property
     def node_names(self) -> tuple[str, ...]:
@@ -650,7 +656,7 @@ class Config:
             )
             for name, one in self.filesystem.items()
         )
-        clustering = self.samba.clustering if self.share else "none"
+        clustering = self.samba.kind if self.share else "none"
         specs = (*STACKS[self.cluster.profile].layers, *SAMBA_LAYERS[clustering], *((NFS,) if self.nfs.node else ()))
         specs += (ADDRESSES,) if clustering == "ctdb" and self.samba.addresses else ()
         specs = with_file_server_rows(specs, self.file_server_layers(""))
@@ -671,7 +677,7 @@ class Config:
         )
 
     def wanted_sizes(self, resource: str) -> WantedSizes:
-        """The sizes of a resource's disks, and of its service's logical volume."""
+        """The sizes of a resource's disks, and of the logical volumes on it."""
         section, service = self.resource[resource], service_of_resource(self, resource)
         disks = {"0": section.size, **section.sizes}
         return WantedSizes(

@@ -11,9 +11,8 @@ SHARES_GROUP, SHARES_GID = "smb-shares", 60999
 """The number is stored with the files. Neither `groupadd` nor systemd gives it away by itself."""
 EVERY_USER = "*"
 USUAL_ADMINS = "@admins"
-"""What `init` writes, before there is such a group."""
+"""The default of `admins` in [samba]. The group need not exist."""
 NEW_PAIR_SAMBA_KEYS = {
-    "admins": f'["{USUAL_ADMINS}"]',
     "streams": "true",
     "announce": "true",
 }
@@ -23,13 +22,13 @@ NEW_PAIR_SAMBA_KEYS = {
 @frozen
 class ShareSection:
     """[share.NAME]: A folder that Samba [serves](../guide/shares.md) as `NAME`. A share of a `[filesystem.NAME]` that
-    has only `path` and `options` leaves its folder and its rights to you."""
+    has `path` or `options`, and names no users, leaves its folder and its rights to you."""
 
     filesystem: str = ""
     """The file system that has the folder. Empty: the only one. Values: a [filesystem.NAME]."""
     path: str = ""
-    """The folder. `"."`: the whole mount. Empty: `NAME` in a service, the whole of a file system. Values: path inside
-    the mount."""
+    """The folder. `"."`: the whole mount. Empty: `NAME`, or the whole mount if the folder is left to you. Values: path
+    inside the mount."""
     options: dict[str, str] = Factory(dict)
     """More lines of smb.conf(5). Values: table: option to text."""
     service: str = ""

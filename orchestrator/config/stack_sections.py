@@ -74,9 +74,10 @@ class SambaSection:
     `/etc/samba/orchestrate.modules.conf`. `orchestrate check` names the shares that lack it.
     """
 
-    clustering: str = "plain"
+    clustering: str = ""
     """`ctdb`: the nodes' smbd [share their locks and users](../guide/ctdb.md).
-    `plain`: [they do not](hazards.md#two-plain-smbd-on-one-gfs2). `none`: no Samba.
+    `plain`: [they do not](hazards.md#two-plain-smbd-on-one-gfs2). `none`: no Samba. Empty: `ctdb` if two nodes serve a
+    GFS2, else `plain`.
     Values: `"plain"`, `"ctdb"`, `"none"`."""
     serve_on: list[str] = field(factory=list)
     """The nodes that run smbd. Empty: both, which is safe only with `ctdb`. With `plain`, name one. Values: node
@@ -96,8 +97,8 @@ class SambaSection:
     Values: path on the nodes."""
     admins: list[str] | None = field(default=None, kw_only=True)
     """The [administrators](../guide/shares.md#administrators) of each share whose rights `up` sets, except for private
-    folders. No ACL holds them back, and only they can change the rights of a share's top folder. Values: `"USER"` or
-    `"@GROUP"`."""
+    folders. No ACL holds them back, and only they can change the rights of a share's top folder. Not set:
+    `["@admins"]`. Values: `"USER"` or `"@GROUP"`."""
     streams: bool | None = field(default=None, kw_only=True)
     """`true`: each share has [streams and Apple's extensions](../guide/shares.md#windows-and-macos), and ext4 gets room
     for them and for large ACLs. Values: boolean."""
@@ -117,17 +118,25 @@ class SambaSection:
     """The locks of a client that has vanished from the network end after so long. It replaces `socket options` of your
     smb.conf. 0: that setting stays yours, and Linux waits two hours. Values: seconds, 0 or 60 to 7200."""
 
+    @property
+    def kind(self) -> str:
+        """One of CLUSTERINGS. A configuration that was loaded names ctdb wherever that is the default."""
+        return self.clustering or "plain"
+
 
 @frozen
 class NfsSection:
-    """[nfs]: An NFS server on the file systems.
+    """[nfs]: The NFS server.
 
-    It stays on one node, and serves each [`[export.NAME]`](../guide/nfs.md) and that node's `/etc/exports`. Do not
+    With `node`, it stays on that node, and serves each [`[export.NAME]`](../guide/nfs.md) and that node's `/etc/exports`. Do not
     write the same files through NFS and Samba, because they do not share their locks."""
 
     node: str = ""
     """The only node that runs the NFS server, because two on one GFS2 do not share their locks and clients. Empty:
     none. Values: node name."""
+    version3: bool | None = None
+    """Whether the exports are also served with NFS 3. Without this key, they are in a service, and are not on GFS2, where
+    its locks [can crash a node](../guide/nfs.md#nfs-3). Values: true, false."""
 
 
 def server_name_from(cluster_name: str) -> str:

@@ -18,6 +18,7 @@ BACK_ENDS = ("", "dns", "exec", "hosts")
 DNS_NAME = r"(?=.{0,253}\Z)(([A-Za-z0-9_-]{1,63}\.)*[A-Za-z0-9_-]{1,63}\.?)?"
 MAX_SWEEP_SECONDS = 5.0
 """Seconds: followers that say nothing for twice as long are given up."""
+USUAL_VERIFY_DAYS = 30.0
 ON_NODES_LOOK_SECONDS = 90.0
 ALGORITHMS = ("hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha224", "hmac-sha1", "hmac-md5")
 """Algorithms of TSIG keys. The last two are for old servers."""
@@ -154,9 +155,9 @@ class SuperviseSection:
     Otherwise it gives up and raises `flapping`. Values: number, from 1."""
     flap_window: float = 600.0
     """The time within which `flaps` are counted. Values: seconds, from 1."""
-    verify_days: float = 0.0
+    verify_days: float | None = None
     """How often both copies of each resource are [compared](../guide/storage.md#comparing-the-copies-regularly). 0:
-    never. Values: days, up to 366."""
+    never. Not set: 30, where the policy is `repair`. Values: days, up to 366."""
     verify_hours: str = ""
     """When such a verify may start, in the supervisor's local time. Empty: at any time. Values: such as
     `"22:00-04:00"`."""
@@ -195,7 +196,10 @@ class SuperviseSection:
 
     def verify_days_of(self, resource: str) -> float:
         """Days between two verifies of this resource; 0 if none is scheduled."""
-        return 0.0 if self.resources.get(resource, self.policy) == "off" else self.verify_days
+        policy = self.resources.get(resource, self.policy)
+        if self.verify_days is None:
+            return USUAL_VERIFY_DAYS if policy == "repair" else 0.0
+        return 0.0 if policy == "off" else self.verify_days
 
 
 def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resources: tuple[str, ...]) -> Iterator[str]:
@@ -235,7 +239,8 @@ def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resour
 
 
 def _verify_schedule_problems(section: SuperviseSection) -> list[str]:
-    days, hours, window = section.verify_days, section.verify_hours, section.verify_window
+    days = USUAL_VERIFY_DAYS if section.verify_days is None else section.verify_days
+    hours, window = section.verify_hours, section.verify_window
     if not 0 <= days <= 366:
         return [f"supervise.verify_days: 0 to 366 days were expected, found {days:g}"]
     if hours and (window is None or window[0] == window[1]):

@@ -11,12 +11,22 @@ from ipaddress import IPv4Interface
 from orchestrator.config.fence import unsafe_agent_problems
 from orchestrator.config.sections import Config
 
+SAMPLE_BACKUP_PASSWORD = "a-long-random-password"  # noqa: S105 - it is refused
 VARIABLE = re.compile(r"\$\{[A-Za-z_][A-Za-z0-9_]*(?::?-[^}]*)?\}|\A\$[A-Z_][A-Z0-9]*_[A-Z0-9_]+\Z")
 
 
 def unsafe_fence_agent_problems(config: Config) -> list[str]:
     """Return the fence agents and options that `check` refuses, each as `key: what is wrong. What to do`."""
     return [text for name, node in config.node.items() for text in unsafe_agent_problems(name, node.fence)]
+
+
+def sample_password_problems(config: Config) -> Iterator[str]:
+    """Yield a problem if the backup has a password that a manual has shown."""
+    if config.backup.password == SAMPLE_BACKUP_PASSWORD:
+        yield (
+            "backup.password: this password is a published example. Write one of your own, and give it to an existing "
+            "repository with `restic key passwd`"
+        )
 
 
 def missing_fencing_warnings(config: Config) -> list[str]:

@@ -64,7 +64,7 @@ def share_problems(config: Config) -> Iterator[str]:
             yield f"share.{name}: `read`, `write` and `guests` are not possible with {why}"
     yield from server_name_problems(config)
     yield from (f"samba.{text}" for text in _name_problems("admins", config.samba.admins or ()))
-    if config.samba_service and config.samba.clustering != "plain":
+    if config.samba_service and config.samba.kind != "plain":
         yield "samba.clustering: one node serves the shares of a service. Remove this key"
     if config.samba_service and config.samba.serve_on:
         yield "samba.serve_on: Samba runs where its service does. Remove this key, or write `prefer` in the service"

@@ -61,7 +61,7 @@ def stack_problems(config: Config) -> Iterator[str]:
     yield from share_problems(config)
     yield from samba_address_problems(config)
     yield from domain_problems(config)
-    if samba.clustering not in CLUSTERINGS:
+    if samba.kind not in CLUSTERINGS:
         yield f"samba.clustering: {' or '.join(CLUSTERINGS)} was expected, found {samba.clustering!r}"
     yield from (
         f"samba.serve_on: {NO_STORAGE.format(node=node)}, so no file system is mounted there (layer mount) and smbd "

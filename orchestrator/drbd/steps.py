@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import shlex
 
+from attrs import evolve
+
 from orchestrator.config import Config
 from orchestrator.drbd.definitions.checksum_line import is_unchanged, with_checksum
 from orchestrator.drbd.definitions.definition_problems import resource_file_path
@@ -62,10 +64,22 @@ def _net_options_to_change(side: ResourceOnNode) -> list[str]:
     ]
 
 
+def _with_settings_of_peer(out: OutgoingStep) -> Config:
+    """A node that has lost its file needs the secret and the checksum that only its peer has."""
+    config, name = out.config, out.step.resource
+    section = config.resource[name]
+    filed = dict(one for node in out.other_nodes for one in out.sender.facts.node(node).side(name).filed)
+    if not out.side.filed and "shared_secret" not in config.given.get(name, ()):
+        section = evolve(section, shared_secret=section.shared_secret or filed.get("shared-secret", ""))
+    if not out.side.filed and "verify_alg" not in config.given.get(name, ()):
+        section = evolve(section, verify_alg=section.verify_alg or filed.get("verify-alg", ""))
+    return evolve(config, resource={**config.resource, name: section})
+
+
 def _define(out: OutgoingStep) -> list[str]:
     resource, defined = out.step.resource, out.side.defined
-    own = render_resource_file(out.config, resource, out.node.generation)
-    old, text = (defined.old, defined.new) if defined is not None else ("", own)
+    own = render_resource_file(_with_settings_of_peer(out), resource, out.node.generation)
+    old, text = (defined.old, defined.new) if defined is not None and defined.old else ("", own)
     text = with_checksum(text) if is_unchanged(old) or text.split() == own.split() else text
     file = defined.place.rpartition(":")[0] if defined is not None else ""
     return ["define", file or resource_file_path(resource), resource, text, *_net_options_to_change(out.side)]

@@ -39,8 +39,8 @@ SHOWN_SECTIONS = re.compile(rb"^==(?:step |fencing$).*?(?=^==(?!step )|\Z)", re.
 
 QUOTING = r"""['"\\]+"""
 
-AUTHKEY = re.compile(r"\bwrite_authkey [\w+/=]{8,}")
-"""The key of the cluster on its way to a node. It stands in no cluster.toml."""
+KEY_OF_THE_NODES = re.compile(r'\bwrite_authkey [\w+/=]{8,}|\bshared-secret\s+"?\w{32,}"?;')
+"""The key of corosync, or the secret of DRBD, on its way to a node. Neither need stand in cluster.toml."""
 
 
 @cache
@@ -112,7 +112,7 @@ class SecretRedactor:
         script = command.argv[2] if len(command.argv) > 2 else ""
         told = (
             any(one.search(script) for one in _patterns_in_scripts((*self.known, *self.private)))
-            or AUTHKEY.search(script) is not None
+            or KEY_OF_THE_NODES.search(script) is not None
         )
         return command.with_script_on_stdin() if told else command
 

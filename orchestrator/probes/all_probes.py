@@ -15,6 +15,7 @@ from attrs import evolve, frozen
 
 from orchestrator.abilities.preparation.look import read_package_plan, read_preparation_plan
 from orchestrator.abilities.symptoms.read import find_symptoms
+from orchestrator.abilities.verify.wanted_schedule import verify_schedule_of
 from orchestrator.config import Config
 from orchestrator.errors import OrchestrateError
 from orchestrator.file_server.users.node_calls import AccountNodes
@@ -29,7 +30,7 @@ from states.abilities.symptoms.problems import ALARM_KINDS as SYMPTOM_KINDS
 from states.abilities.symptoms.problems import QUIET_SECONDS, is_explained_by_maintenance
 from states.abilities.verify.record import VerifyRecord
 from states.abilities.verify.rules import BLOCKS_DIFFER, blocks_differ_alarm
-from states.abilities.verify.schedule import VERIFY_OVERDUE, VerifySchedule, verify_overdue_alarm
+from states.abilities.verify.schedule import VERIFY_OVERDUE, verify_overdue_alarm
 from states.file_server.users.problems import (
     ACCOUNT_CONFLICT,
     ACCOUNTS_BEHIND,
@@ -112,9 +113,10 @@ async def _ask_verifies(question: Question) -> Answer:
         blocks_differ_alarm(one) for one in known.last_results(config.resource) if one.blocks
     ]
     for name in filter(config.supervise.verify_days_of, config.resource):
-        wanted, schedule = config.wanted_resource_state(name), VerifySchedule(config.supervise.verify_days_of(name))
+        wanted = config.wanted_resource_state(name)
         if not any(facts.node(node).maintenance for node in wanted.nodes):
             pair, record = worst_pair(facts, wanted, RunLedger()), known.records.get(name, VerifyRecord())
+            schedule = verify_schedule_of(config, pair)
             found.append(verify_overdue_alarm(pair, schedule, record, question.now, known.failures.get(name, "")))
     return Answer(filter(None, found))
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 
 from attrs import evolve
@@ -11,7 +12,8 @@ from orchestrator.abilities.comparison.run import compare_nodes
 from orchestrator.config import Config
 from orchestrator.config.fence import unsafe_agent_problems
 from orchestrator.config.shared_settings import files_with_any_text
-from orchestrator.config.tolerated_mistakes import unexpanded_variable_warnings
+from orchestrator.config.tolerated_mistakes import sample_password_problems, unexpanded_variable_warnings
+from orchestrator.drbd.adopt.settle_defaults import kept_default_problems
 from orchestrator.file_server.domain.membership import domain_findings, serving_by_node
 from orchestrator.file_server.domain.node_calls import DomainNodes
 from orchestrator.file_server.shares.findings import share_findings
@@ -32,6 +34,7 @@ from states.model.state_enums import Direction
 
 UNSAFE_AGENT = ProblemKind("unsafe-agent", Severity.WARNING)
 UNEXPANDED_VARIABLE = ProblemKind("unexpanded-variable", Severity.NOTICE)
+SAMPLE_PASSWORD = ProblemKind("sample-password", Severity.WARNING)
 LEGACY_SSH = ProblemKind("legacy-ssh", Severity.NOTICE)
 SECRET_READABLE = ProblemKind("secret-readable", Severity.NOTICE)
 PAGE_ONLY_LOCAL = ProblemKind("page-only-local", Severity.NOTICE)
@@ -45,6 +48,7 @@ async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> tupl
     config, boots = remote.config, await _read_boot_facts(remote, facts)
     return (
         *config_warning_findings(config),
+        *kept_default_problems(config),
         *legacy_ssh_findings(config),
         *world_readable_findings(config),
         *status_page_access_findings(config),
@@ -80,6 +84,19 @@ def legacy_ssh_findings(config: Config) -> Iterator[Problem]:
                 f"legacy = true in {section}",
                 advise_decision("use it only over a network that you trust. If its sshd is newer, remove that line"),
             )
+
+
+def close_config_with_passwords(config: Config) -> bool:
+    """Take all rights of other users from cluster.toml, if it has a password and the caller may change it. Returns
+    whether that was done. A shared file stays as it is, because other pairs use it."""
+    path = config.path
+    if path not in files_with_any_text(path, SecretRedactor.from_config(config).known):
+        return False
+    found = path.stat()
+    if not found.st_mode & 0o004 or found.st_uid != os.geteuid() or not os.access(path, os.W_OK):
+        return False
+    path.chmod(found.st_mode & 0o770)
+    return True
 
 
 def world_readable_findings(config: Config) -> Iterator[Problem]:
@@ -178,7 +195,7 @@ async def _read_boot_facts(remote: NodeScriptRunner, facts: ClusterFacts) -> tup
 
 
 def config_warning_findings(config: Config) -> Iterator[Problem]:
-    """Fence agents that are refused, and secrets that look like variables."""
+    """Fence agents that are refused, and secrets that are published or look like variables."""
     for name, node in config.node.items():
         for text in unsafe_agent_problems(name, node.fence):
             found = _finding_from_warning(UNSAFE_AGENT, config, text)
@@ -186,6 +203,8 @@ def config_warning_findings(config: Config) -> Iterator[Problem]:
                 what = f"{found.what}. The agent is not used, so {name} has to be switched off by hand"
                 found = evolve(found, what=what, severity=Severity.CRITICAL)
             yield found
+    for text in sample_password_problems(config):
+        yield _finding_from_warning(SAMPLE_PASSWORD, config, text)
     for text in unexpanded_variable_warnings(config):
         yield _finding_from_warning(UNEXPANDED_VARIABLE, config, text)
 

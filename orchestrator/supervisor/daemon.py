@@ -30,7 +30,7 @@ from orchestrator.config.folder import load_each
 from orchestrator.config.on_node_paths import NODE_CONFIG
 from orchestrator.config.shared_settings import is_shared_file
 from orchestrator.config.supervise import PageSection
-from orchestrator.drbd.adopt.run_surveys import survey_and_complete_config
+from orchestrator.drbd.adopt.run_surveys import settle_defaults_by_nodes, survey_and_complete_config
 from orchestrator.errors import ConfigError, LeaseHeldError, OrchestrateError, RefusedError
 from orchestrator.node.follow.follower_messages import StreamBroken
 from orchestrator.node.follow.node_follower import NO_HOLDER
@@ -469,7 +469,8 @@ class SupervisorDaemon:
         """Complete the configuration with the values that it leaves to the nodes. Retries until one of them answers."""
         while True:
             try:
-                return await survey_and_complete_config(config, transport)
+                surveyed = await survey_and_complete_config(config, transport)
+                return await settle_defaults_by_nodes(surveyed, transport, self.journal(config))
             except RefusedError as error:
                 self.log.warning("waiting_for_nodes", cluster=config.cluster.name, seen=error.refused.evidence)
                 self._report_cluster_unwatched(config, error.refused.evidence, group)

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import re
 from textwrap import indent
 
 from orchestrator.text.node_parts import PLACES
@@ -20,6 +21,14 @@ def join_nonempty_lines(*parts: str) -> str:
 def brace_block(head: str, *parts: str) -> str:
     """The parts in braces, as DRBD, corosync and LVM read them. Nothing at all if every part is empty."""
     return f"{head} {{\n{_indent_lines(parts)}\n}}" if any(parts) else ""
+
+
+def parse_ini_sections(text: str) -> dict[str, dict[str, str]]:
+    """The options of each section that `ini_section` has written."""
+    return {
+        name: dict(re.findall(r"^\t([^=\n]+) = ?(.*)$", body, re.MULTILINE))
+        for name, body in re.findall(r"^\[(.+)\]\n((?:\t.*\n?)*)", text, re.MULTILINE)
+    }
 
 
 def ini_section(head: str, *parts: str) -> str:

@@ -192,8 +192,11 @@ def as_unconfigured(side: ResourceOnNode) -> ResourceOnNode:
 
 def expected_net_settings(side: ResourceOnNode, wanted: WantedResource) -> Settings:
     """Return the settings that the side's connection will run: those of its definition, unless cluster.toml says
-    otherwise."""
-    return side.due or wanted.net
+    otherwise. A supervisor's look compares no definitions, and only the nodes may know the secret and the checksum."""
+    if side.due:
+        return side.due
+    chosen = {name: value for name, value in side.filed if name in ("shared-secret", "cram-hmac-alg", "verify-alg")}
+    return tuple(sorted((chosen | dict(wanted.net)).items())) if chosen else wanted.net
 
 
 def with_layers(

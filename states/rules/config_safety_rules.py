@@ -13,6 +13,7 @@ from states.model.quorum import tie_breaker_is_primary
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_decision, orchestrate_command
 from states.model.resource_on_node import DefinitionFact
 from states.model.state_enums import Role
+from states.model.step_effects import expected_net_settings
 from states.model.step_kinds import Action
 from states.rules.node_reachability import refuse_wrong_drbd_device
 from states.rules.rule_context_and_violation import Check, RuleContext, SafetyRule
@@ -79,7 +80,7 @@ def _refuse_replacing_definition(asked: RuleContext) -> tuple[str, Advice] | Non
 
 def _refuse_auto_discard_policy(asked: RuleContext) -> tuple[str, Advice] | None:
     side, name = asked.own_side, asked.wanted.name
-    due = side.due or asked.wanted.net
+    due = expected_net_settings(side, asked.wanted)
     seen = auto_discard_warning(due, side.running, accepted=asked.wanted.accept_auto_discard)
     if seen is None or (asked.wanted.as_found and _is_after_sb_policy_irrelevant(asked)):
         return None
@@ -143,7 +144,7 @@ def _refuse_differing_settings(asked: RuleContext) -> tuple[str, Advice] | None:
         return None
     for node in asked.wanted.nodes:
         side = asked.facts.node(node).side(asked.wanted.name)
-        for name, here, there in differing_settings(side.due or asked.wanted.net, side.running):
+        for name, here, there in differing_settings(expected_net_settings(side, asked.wanted), side.running):
             return (
                 f"DRBD on {node} runs with {name} {there or 'none'}, but cluster.toml says {here or 'none'}",
                 _reload_settings_advice(asked, node, "or change cluster.toml to what DRBD runs with"),
@@ -168,7 +169,7 @@ def is_fixed_by_config_write(
     refused: Refused, moves: tuple[Step, ...], facts: ClusterFacts, wanted: WantedResource
 ) -> bool:
     """True if the refusal is about old settings, and one of the steps that may be sent writes the new ones."""
-    dues = [facts.node(name).side(wanted.name).due or wanted.net for name in wanted.nodes]
+    dues = [expected_net_settings(facts.node(name).side(wanted.name), wanted) for name in wanted.nodes]
     stays = any(auto_discard_warning(due, accepted=wanted.accept_auto_discard) for due in dues)
     return refused.rule in RULES_FIXED_BY_CONFIG_WRITE and not stays and any(step.layer == "config" for step in moves)
 

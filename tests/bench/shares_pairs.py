@@ -33,6 +33,8 @@ path = "{UNSAFE_SHARE}"
 write = ["{USER}"]
 sync = false
 
+[nfs]
+version3 = true
 [export.export]
 path = "export"
 write = ["{NETWORK}"]

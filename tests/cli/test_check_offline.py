@@ -30,7 +30,7 @@ def test_a_good_file_is_shown_as_it_is_understood(tmp_path: Path) -> None:
         "switched off by fence_ipmilan",
         "resource r0: /dev/drbd",
         "file system opt: GFS2 at /opt, on resource r0",
-        f"share public: /opt, served by {ONE} and {OTHER}",
+        f"share public: /opt/public, served by {ONE} and {OTHER}",
         "fencing: a lost node is switched off automatically",
         "has no mistakes",
     ):

@@ -192,7 +192,7 @@ WRONG = [
         ["line {}, column 16: text needs quotes", 'Write: address = "192.0.2.11"'],
     ),
     ('"/dev/vg0/r0"', r'"\dev\r0"', ["line {}, column 9: a \\ between", r"Write: disk = '\dev\r0'"]),
-    ('path = "team"', 'path = "a"\npath = "b"', ["path is in line {} already", 'path = "b"']),
+    ('write = ["@team"]', 'path = "a"\npath = "b"', ["path is in line {} already", 'path = "b"']),
     ("[share.team]", "[share.Team Data]", ["line {}, column 13: a name with blanks", 'Write: [share."Team Data"]']),
     (
         "[resource.r0]",

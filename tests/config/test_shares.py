@@ -80,11 +80,11 @@ def test_a_mistake_has_its_key_its_line_and_its_cause(tmp_path, text, key, named
 def test_an_older_file_keeps_its_smb_conf_and_is_offered_each_key_that_it_does_not_mention(tmp_path):
     older = f'{PAIR}address = "10.99.0.50/24"\n[share.a]\n'
     config = loaded(tmp_path, older)
-    assert not re.search("fruit|admin users|map to guest|multi", render_samba_conf(config))
+    assert not re.search("fruit|map to guest|multi", render_samba_conf(config))
     (offer,) = newer_default_findings(config)
     lines = re.findall(r"`(\w+ = .*?)`", offer.remedy)
     assert len(lines) == len(NEW_PAIR_SAMBA_KEYS)
-    declined = ["admins = []", *(f"{key} = false" for key in NEW_PAIR_SAMBA_KEYS if key != "admins")]
+    declined = [f"{key} = false" for key in NEW_PAIR_SAMBA_KEYS]
     for chosen in (lines, declined):
         config = loaded(tmp_path, "\n".join((f"{older}[samba]", *chosen)))
         assert not list(newer_default_findings(config))

@@ -202,8 +202,14 @@ def test_a_file_that_defines_something_else_is_kept(tmp_path: Path) -> None:
 
 def test_a_file_of_ours_follows_cluster_toml_in_everything(tmp_path: Path) -> None:
     text = render_resource_file(configured(tmp_path, ONE + 'shared_secret = "hush"\n'), "r0", DrbdGeneration.V84)
-    now = configured(tmp_path, ONE.replace("minor = 1", "minor = 2") + "port = 7790\n")
+    now = configured(tmp_path, ONE.replace("minor = 1", "minor = 2") + 'port = 7790\nshared_secret = ""\n')
     assert read(now, text, text).defined.new == render_resource_file(now, "r0", DrbdGeneration.V84)
+
+
+def test_a_secret_that_cluster_toml_does_not_name_stays_in_a_file_of_ours(tmp_path: Path) -> None:
+    text = render_resource_file(configured(tmp_path, ONE + 'shared_secret = "hush"\n'), "r0", DrbdGeneration.V84)
+    now = configured(tmp_path, ONE + "port = 7790\n")
+    assert read(now, text, text).defined.new == text.replace(":7789", ":7790")
 
 
 def test_two_primaries_are_never_advised(tmp_path: Path) -> None:

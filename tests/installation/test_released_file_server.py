@@ -18,12 +18,15 @@ from orchestrator.abilities.rehearsal.record import parse_record
 from orchestrator.config import load
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
+from orchestrator.drbd.adopt.in_force import NodeInForce, NodesInForce
+from orchestrator.drbd.adopt.settle_defaults import settle_defaults
 from orchestrator.file_server.exports.files import SERVER
 from orchestrator.layers.profiles import FILE_SERVERS, SERVICE_PROFILE, layer_step_argv
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.records import format_drill_record, format_service_record, parse_node_records
 from orchestrator.run.journal import Journal
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
+from orchestrator.text.node_parts import PLACES
 from orchestrator.web.history_json import history_to_json
 from states.abilities.history.incidents import history_from_records
 from states.model.facts import ClusterFacts
@@ -49,9 +52,18 @@ def folder(tmp_path):
     return shutil.copytree(STORED, tmp_path / "nas")
 
 
+def settled(path):
+    """The configuration, after the stored nodes have said what they run with."""
+    config, nodes = load(path), NodesInForce()
+    for node in NODES:
+        there = files_of_node(node)
+        nodes.answers[node] = NodeInForce(there[PLACES["SHARES_CONF"]], {}, there[PLACES["EXPORTS_CONF"]])
+    return settle_defaults(config, nodes)
+
+
 @pytest.fixture
 def config():
-    return load(STORED / "cluster.toml")
+    return settled(STORED / "cluster.toml")
 
 
 def test_its_cluster_toml_has_no_mistakes(folder):
@@ -96,7 +108,7 @@ def test_a_nodes_records_are_read(node):
 @pytest.mark.parametrize("node", NODES)
 def test_the_file_of_a_nodes_supervisor_loads(node, config, tmp_path):
     (tmp_path / "cluster.toml").write_text(files_of_node(node)["/etc/orchestrate/node/cluster.toml"])
-    own = load(tmp_path / "cluster.toml")
+    own = settled(tmp_path / "cluster.toml")
     assert (own.service, own.share, own.export) == (config.service, config.share, config.export)
 
 

@@ -116,6 +116,7 @@ def test_a_file_that_cannot_be_copied_is_named(tmp_path):
             GFS2,
             [
                 "stop_samba",
+                "stop_ctdb",
                 "free_device /dev/mapper/vg_data-data",
                 "stop_active vg_data data",
                 "stop_lockspace vg_data",

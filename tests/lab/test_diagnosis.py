@@ -96,8 +96,11 @@ def meet_otherwise(cluster: Cluster, change: str, gave_up: str = "cs:StandAlone"
 
 
 @pytest.mark.long
-def test_what_drbd_refuses(pair: Cluster) -> None:
+def test_what_drbd_refuses(cluster: Cluster) -> None:
     """`drbdadm up` exits 0 in all of these. What is said to be typed mends each."""
+    pair = cluster
+    pair.resource('shared_secret = ""', 'verify_alg = ""')
+    pair.up()
     pair.both("drbdadm secondary r0")
     meet_otherwise(pair, "s/after-sb-0pri disconnect/after-sb-0pri discard-zero-changes/")
     seen = is_seen(

@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 VERSIONS, OTHER = ("3", "4.2"), {N1: N2, N2: N1}
 FOLDER = "/srv/share0/Büro R&D 19%"
-EXPORT = '\n[export."Büro R&D 19%"]\nwrite = ["10.99.0.0/24"]\n'
+EXPORT = '\n[nfs]\nversion3 = true\n[export."Büro R&D 19%"]\nwrite = ["10.99.0.0/24"]\n'
 SERVICE = f'[service.files]\nresource = "r0"\nmount = "/srv/share0"\naddress = "{ADDRESS}/24"\n'
 RECORDER = f"orchestrate-connections-{ADDRESS}.service"
 HOLDER = """

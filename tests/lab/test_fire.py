@@ -96,7 +96,7 @@ def set_up(pair, vault):
     type_well(pair, INIT)
     without_packages(pair)
     table = re.sub(r"rest:[^\"]*", f"rest:http://{vault.address}:8000/nas", toml_of("backup.md")[0])
-    table = table.replace("a-long-random-password", PASSWORD)
+    table = table.replace('{file = "backup-password"}', f'"{PASSWORD}"')
     pair.at.write_text(f"{pair.at.read_text()}\n{table}upload_limit = 4\n")
     type_well(pair, "orchestrate up")
     users = "".join(f"{name},{name}s-word\n" for name in ("anna", "bob", "leaver"))

@@ -42,6 +42,7 @@ def went_down(cluster: Cluster) -> None:
 @pytest.mark.long
 def test_what_one_kernel_runs_differs(cluster: Cluster) -> None:
     """One pair for all settings: nothing ever connects, so each starts from the same place."""
+    cluster.resource('shared_secret = ""', 'verify_alg = ""')
     went_down(cluster)
     for setting, (change, ours, theirs) in DIFFERENCES.items():
         cluster.sh(N2, RUN_OTHERWISE.replace("{change}", change))

@@ -10,7 +10,7 @@ from tests.lab.office import reboot
 
 pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
 
-ADDRESS, EXPORT = "10.99.0.50", '[export.work]\nwrite = ["10.99.0.0/24"]\n\n[samba]'
+ADDRESS, EXPORT = "10.99.0.50", '[nfs]\nversion3 = true\n[export.work]\nwrite = ["10.99.0.0/24"]\n\n[samba]'
 EXPORTED = "/srv/share0/work"
 LOCK = """
 import fcntl, os, sys, time

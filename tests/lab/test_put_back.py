@@ -84,6 +84,8 @@ class Office(Cluster):
 
 def set_up(pair: Office, layout: str) -> None:
     pair.changes = dict(UNHURRIED)
+    if layout == "service":
+        pair.resource('fencing = "dont-care"')
     if layout == "service-on-lvm":
         pair.resource("primaries = 1")
         pair.both(HIDE_DISK)

@@ -97,7 +97,7 @@ def assert_one_at_a_time(nodes: StackCluster, since: int) -> None:
 def test_ctdb_is_healthy_on_both_and_files_go_across(serving: StackCluster) -> None:
     """From plain Samba, with both down: two nodes that serve by different rules would share no locks."""
     assert serving.run("down").code == 0
-    serving.changes = {f"[share.{NAME}]\n": f'[samba]\nclustering = "ctdb"\n\n[share.{NAME}]\n'}
+    serving.changes = {'clustering = "plain"': 'clustering = "ctdb"'}
     try:
         began = time.monotonic()
         serving.up("--apply-config")

@@ -58,6 +58,7 @@ def test_one_up_brings_the_gain_and_keeps_the_incident_and_the_audit_log(tmp_pat
             until(lambda: is_mounted_sync(pair) == {False}, "the mounts lose `sync`")
         print(f"the client's longest pause: {client.longest:.1f} s")
         assert (client.logins, pair.both(DAEMONS)) == (1, daemons)
+        assert len(set(pair.both("drbdsetup show r0 | grep shared-secret").values()) - {""}) == 1
         day.assert_few_flushes(pair, per_small_file=25, per_mib=5)
         assert "NT_STATUS" in pair.sh(N1, "smbclient -L 10.99.0.50 -U % 2>&1")
         assert (incidents(pair)[0]["is_locked_out"], mount_as_bob(pair)) == (True, False)

@@ -12,6 +12,7 @@ WRONG = {300: 2, 5000: 1}
 
 
 def test_what_differs_is_found_kept_and_mended_when_told(cluster: Cluster) -> None:
+    cluster.resource('verify_alg = ""')
     cluster.up()
     refused = cluster.run("verify", "r0")
     assert (refused.code, "verify-at-rest" in refused.err, "verify-alg" in refused.err) == (3, True, True), refused

@@ -23,16 +23,17 @@ from tests.support.stack_cluster import (
 )
 
 REPAIRS = RepairPolicies()
+NOT_FROZEN = FENCED_SERVICE.replace("[resource.r0]\n", '[resource.r0]\nfencing = "dont-care"\n')
 
 
 @pytest.mark.parametrize(
     ("text", "policies", "answer", "words"),
     [
-        (FENCED_SERVICE, REPAIRS, TakeOver.AUTOMATIC, f"If {ONE} is lost, {OTHER} takes over by itself."),
-        (FENCED_SERVICE, None, TakeOver.BY_HAND, "no supervisor watches"),
-        (FENCED_SERVICE, RepairPolicies(resources={"r0": OBSERVE}), TakeOver.BY_HAND, "is not allowed"),
-        (FENCED_SERVICE, RepairPolicies(layers={"units": OBSERVE}), TakeOver.BY_HAND, "is not allowed"),
-        (FENCED_SERVICE + "[supervise]\non_nodes = true\n", REPAIRS, TakeOver.BY_HAND, "not been confirmed as equal"),
+        (NOT_FROZEN, REPAIRS, TakeOver.AUTOMATIC, f"If {ONE} is lost, {OTHER} takes over by itself."),
+        (NOT_FROZEN, None, TakeOver.BY_HAND, "no supervisor watches"),
+        (NOT_FROZEN, RepairPolicies(resources={"r0": OBSERVE}), TakeOver.BY_HAND, "is not allowed"),
+        (NOT_FROZEN, RepairPolicies(layers={"units": OBSERVE}), TakeOver.BY_HAND, "is not allowed"),
+        (FENCED_SERVICE, REPAIRS, TakeOver.BY_HAND, "not been confirmed as equal"),
         (SERVICE, REPAIRS, TakeOver.BY_HAND, "you have to confirm"),
     ],
     ids=["agents", "unwatched", "resource observed", "layer observed", "no ticket", "no agents"],

@@ -38,6 +38,12 @@ def test_one_that_broke_off_is_tried_again_after_an_hour() -> None:
     assert not VerifySchedule(7).is_due(evolve(record, running_on="b"), record.started + 3700, 0)
 
 
+def test_the_default_schedule_starts_no_verify_right_after_an_up() -> None:
+    schedule, begun = VerifySchedule(30, waits_first=True), VerifyRecord(since=BEGIN)
+    assert not schedule.is_due(VerifyRecord(), BEGIN, 0)
+    assert [schedule.is_due(begun, BEGIN + days * DAY_SECONDS, 0) for days in (29, 30)] == [False, True]
+
+
 def test_a_clock_that_was_far_ahead_does_not_end_the_schedule() -> None:
     assert VerifySchedule(7).is_due(done_at(BEGIN + 400 * DAY_SECONDS), BEGIN, 0)
 

@@ -13,6 +13,7 @@ ONLY_FOR_CHECK = re.compile(
     r"|connections/|shares/|discovery/|gfs2_cache/|preparation/"
 )
 WEAK_SET_UPS = {
+    "default-not-in-force",
     "exports-left",
     "flusher-missing",
     "guesses-unslowed",

@@ -10,6 +10,7 @@ from attrs import evolve
 from fixtures.layer_facts import example_layer_fact
 from fixtures.situations import NAMES, pair
 from orchestrator.config import Config, load
+from orchestrator.config.safe_defaults import without_defaults
 from states.model.facts import ClusterFacts, OperationClaimFact
 from states.model.goal import Goal
 from states.model.state_enums import Direction, Layer, Node, Role
@@ -82,10 +83,12 @@ CTDB = FENCED + '\n[samba]\nclustering = "ctdb"\n'
 
 
 def loaded(folder: Path, text: str = FENCED) -> Config:
-    """A cluster.toml as the program has it. Raises ConfigError."""
+    """A cluster.toml as the program has it. The pair with the share `public` runs without the defaults of a new pair:
+    its Sambas are plain, and serve the whole file system. Raises ConfigError."""
     path = folder / "cluster.toml"
     path.write_text(text)
-    return load(path)
+    config = load(path)
+    return evolve(without_defaults(config, config.assumed), kept=()) if "public" in config.share else config
 
 
 def goal_of(config: Config, way: Direction = Direction.UP, **changes: Any) -> Goal:

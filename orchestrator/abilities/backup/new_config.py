@@ -56,7 +56,8 @@ def merge_configs(new_text: str, saved: Table, first: str, sheet: BackupSection,
         merged["versions"] = saved["versions"]
     layout = {key: value for key, value in merged.pop("samba", {}).items() if key in SAMBA_LAYOUT_KEYS}
     if merged.get("share"):
-        samba = _without(saved.get("samba", {}), *SAMBA_LAYOUT_KEYS)
+        # the backup names its administrators, and the default would make those of a restored group `admins`
+        samba: Table = {"admins": []} | _without(saved.get("samba", {}), *SAMBA_LAYOUT_KEYS)
         merged["samba"] = samba | layout | {"name": samba.get("name") or server_name_from(saved["cluster"]["name"])}
     merged["supervise"] = new["supervise"] | _without(saved.get("supervise", {}), "resources", "layers")
     access = {"repository": sheet.repository, "password": sheet.password, "environment": sheet.environment}

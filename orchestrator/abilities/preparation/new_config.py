@@ -11,7 +11,7 @@ from os.path import commonprefix
 from attrs import field, frozen
 
 from orchestrator.abilities.preparation.hardware import FoundDisk, Hardware, Network, has_own_cards
-from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS
+from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS, USUAL_ADMINS
 from orchestrator.config.stack_sections import server_name_from
 from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.text.write_toml import toml_key, toml_value
@@ -149,7 +149,9 @@ def _resource_table(pair: NewPair, **keys: Value) -> str:
 
 
 def _samba_table(**keys: Value) -> str:
-    return _table("samba", **keys) + "".join(f"{key} = {value}\n" for key, value in NEW_PAIR_SAMBA_KEYS.items())
+    return _table("samba", **keys, admins=[USUAL_ADMINS]) + "".join(
+        f"{key} = {value}\n" for key, value in NEW_PAIR_SAMBA_KEYS.items()
+    )
 
 
 def _share_table(pair: NewPair, **keys: Value) -> str:

@@ -16,6 +16,7 @@ from attrs import define, evolve, field
 from orchestrator.abilities.verify.records import change_verify_record, read_verify_records
 from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.abilities.verify.run import is_verify_running, read_and_record_result, start_online_verify
+from orchestrator.abilities.verify.wanted_schedule import verify_schedule_of
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.clocks import ClockReader
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -96,7 +97,7 @@ class VerifyScheduler:
             self.records, self._read_at = found, anyio.current_time()
             for wanted in snapshot.goal.resources:
                 try:
-                    await self._update_record(wanted, found[wanted.name], nodes)
+                    await self._update_record(snapshot, wanted, found[wanted.name], nodes)
                 except OrchestrateError as error:
                     self.log.warning("verify_not_recorded", resource=wanted.name, seen=str(error))
             if (due := self._next_to_start(self._snapshot or snapshot)) is not None:
@@ -104,10 +105,12 @@ class VerifyScheduler:
                 if not await clocks.are_dates_spoilt():
                     await self._start(snapshot, due)
 
-    async def _update_record(self, wanted: WantedResource, record: VerifyRecord, nodes: tuple[str, ...]) -> None:
+    async def _update_record(
+        self, snapshot: ClusterSnapshot, wanted: WantedResource, record: VerifyRecord, nodes: tuple[str, ...]
+    ) -> None:
         """Note when the schedule began, and what a verify has found that has ended."""
         name, node, now = wanted.name, record.running_on, self.clock()
-        if self._schedule(name).days and not record.since:
+        if self._schedule(snapshot, wanted).days and not record.since:
             await change_verify_record(self.remote, nodes, name, lambda old: evolve(old, since=now))
         elif node and node not in wanted.nodes:  # that node was replaced
             await change_verify_record(self.remote, nodes, name, lambda old: evolve(old, running_on=""))
@@ -122,9 +125,8 @@ class VerifyScheduler:
             self.log.info("verify_ended", resource=name, complete=found.compared.finished, blocks=found.compared.blocks)
         self.records = await read_verify_records(self.remote, nodes) or self.records
 
-    def _schedule(self, resource: str) -> VerifySchedule:
-        section = self.remote.config.supervise
-        return VerifySchedule(section.verify_days_of(resource), section.verify_window)
+    def _schedule(self, snapshot: ClusterSnapshot, wanted: WantedResource) -> VerifySchedule:
+        return verify_schedule_of(self.remote.config, worst_pair(snapshot.facts, wanted, RunLedger()))
 
     def _next_to_start(self, snapshot: ClusterSnapshot) -> WantedResource | None:
         """Return the resource to verify now, if any. Only one verify runs at a time, because resources share disks and
@@ -138,7 +140,7 @@ class VerifyScheduler:
         due = (
             wanted
             for wanted in snapshot.goal.resources
-            if self._schedule(wanted.name).is_due(records[wanted.name], now, 60 * local.tm_hour + local.tm_min)
+            if self._schedule(snapshot, wanted).is_due(records[wanted.name], now, 60 * local.tm_hour + local.tm_min)
             and anyio.current_time() >= self._failed.get(wanted.name, (-math.inf, ""))[0] + AFTER_FAILURE_SECONDS
             and why_verify_cannot_run(worst_pair(snapshot.facts, wanted, RunLedger())) is None
         )

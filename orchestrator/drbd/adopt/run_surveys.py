@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import secrets
+from collections.abc import Callable, Mapping
+from pathlib import Path
 
 import anyio
-from attrs import define, field
+from attrs import define, field, frozen
 
 from orchestrator.config import Config
+from orchestrator.config.tolerated_mistakes import sample_password_problems
 from orchestrator.drbd.adopt.fill_config_from_nodes import complete_config_from_surveys
+from orchestrator.drbd.adopt.in_force import are_defaults_known_in_force, read_nodes_in_force
 from orchestrator.drbd.adopt.node_survey import SCRIPT, NodeSurvey, parse_node_survey
+from orchestrator.drbd.adopt.settle_defaults import refuse_copy_among_clients, settle_defaults, with_connection_defaults
 from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.node_call import call_node
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -17,6 +22,7 @@ from orchestrator.transport import CommandExited, Transport
 from states.model.goal import RefusalKind, Refused
 from states.model.remedy import ManualTask, ManualTaskKind, task_then_retry_advice
 
+SECRET_BYTES = 24
 SURVEY_TIMEOUT_SECONDS = 60.0
 """Seconds that a node may take to answer."""
 LATER_ANSWER_SECONDS = 1.0
@@ -70,14 +76,51 @@ async def survey_and_complete_config(config: Config, transport: Transport) -> Co
 
     answers = await survey_nodes(transport, config.storage_nodes, can_complete_config)
     if not answers.surveys:
-        raise RefusedError(no_node_answers_refusal(answers))
+        raise RefusedError(no_node_answers_refusal(answers.silent))
     return complete_config_from_surveys(config, answers.surveys.values())
 
 
-def no_node_answers_refusal(answers: SurveyResults) -> Refused:
-    """Return the refusal for a survey that no node has answered."""
-    seen = "; ".join(f"{name}: {why}" for name, why in answers.silent.items())
-    first = next(iter(answers.silent), "NODE")
+async def settle_defaults_by_nodes(config: Config, transport: Transport, journal: Path) -> Config:
+    """Take back the defaults that the nodes run without. Raises RefusedError if they have to be asked, and none
+    answers."""
+    if are_defaults_known_in_force(config, journal):
+        return config
+    nodes = await read_nodes_in_force(config, transport, wants_all=False)
+    if not nodes.answers:
+        raise RefusedError(no_node_answers_refusal(nodes.silent))
+    return settle_defaults(config, nodes)
+
+
+@frozen
+class ConfigToApply:
+    """`is_new_pair`: the nodes have nothing of this configuration yet."""
+
+    config: Config
+    is_new_pair: bool = False
+
+
+async def complete_config_to_apply(config: Config, transport: Transport, journal: Path) -> ConfigToApply:
+    """Return the configuration that `up` applies. Raises RefusedError for a new pair that would replicate among its
+    clients, and if no node says whether a default would change the pair. Raises ConfigError for a new pair whose backup
+    has a published password."""
+    config = await survey_and_complete_config(config, transport)
+    if config.cluster.uses_cman or (config.found.keys() == config.resource.keys() and not config.assumed):
+        return ConfigToApply(config)
+    nodes = await read_nodes_in_force(config, transport, wants_all=True)
+    if not nodes.answers and not are_defaults_known_in_force(config, journal):
+        raise RefusedError(no_node_answers_refusal(nodes.silent))
+    if refused := refuse_copy_among_clients(config, nodes):
+        raise RefusedError(refused)
+    if nodes.is_new_pair(config) and not config.backup.restore and (found := list(sample_password_problems(config))):
+        raise ConfigError(found[0])
+    complete = with_connection_defaults(settle_defaults(config, nodes), nodes, secrets.token_hex(SECRET_BYTES))
+    return ConfigToApply(complete, nodes.is_new_pair(config))
+
+
+def no_node_answers_refusal(silent: Mapping[str, str]) -> Refused:
+    """Return the refusal for a question that no node has answered. `silent`: why not, by node."""
+    seen = "; ".join(f"{name}: {why}" for name, why in silent.items())
+    first = next(iter(silent), "NODE")
     return Refused(
         "unknown-is-not-down",
         "reading DRBD's configuration on the nodes",

@@ -198,7 +198,7 @@ def _share_lines(said: OutputSections, systems: list[_FileSystem], left_out: lis
             left_out.append(f"the share {name} is served, but left out: cluster.toml cannot have its name")
             continue
         inside = path.removeprefix(system.mount).strip("/")
-        yield from _table(("share", name), {"filesystem": system.name, **({"path": inside} if inside else {})})
+        yield from _table(("share", name), {"filesystem": system.name, "path": inside or "."})
         options = {key: value for key, value in keys.items() if key != "path" and (key, value) != ("read only", "no")}
         yield from _table(("share", name, "options"), options) if options else ()
 

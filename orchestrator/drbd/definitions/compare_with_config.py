@@ -58,6 +58,9 @@ KEYS: dict[Option, str] = {
 """The key of cluster.toml, below [resource.NAME], that sets an option."""
 NUMBERS = frozenset({"ping_timeout", "resync.max_buffers", "resync.c_plan_ahead", "al_extents", "max_epoch_size"})
 TWO_PRIMARIES, SECRET, HASH = ("net", "allow-two-primaries"), ("net", "shared-secret"), ("net", "cram-hmac-alg")
+VERIFY_ALG = ("net", "verify-alg")
+LEFT_TO_THE_NODES = {SECRET: "shared_secret", HASH: "shared_secret", VERIFY_ALG: "verify_alg"}
+"""Options that `up` chooses if cluster.toml lacks their key. Other commands take them as they are in our file."""
 FENCING_84, FENCING_9 = ("disk", "fencing"), ("net", "fencing")
 ONLY_IF_CONFIGURED = frozenset(
     {SECRET, HASH, ("net", "verify-alg"), ("net", "csums-alg"), ("options", "quorum"), ("options", "on-no-quorum")}
@@ -164,6 +167,8 @@ def _compare_with_wanted(
     if written and (own := next((one for one in parse_definitions(told.file) if one.name == mine.name), None)):
         keyed = frozenset(option for option, key in KEYS.items() if key in given)
         ours = with_tuning_of_own_file(ours, own, keyed, edited=not is_unchanged(told.file))
+        left = (option for option, key in LEFT_TO_THE_NODES.items() if key not in given and option in own.options)
+        ours = evolve(ours, options={option: own.options[option] for option in left} | ours.options)
     named = {option for option in ours.options if written or KEYS.get(option, "") in given or option not in KEYS}
     if ours.options.get(TWO_PRIMARIES) == "yes":
         named.add(("net", "protocol"))  # two Primaries need C

@@ -20,7 +20,8 @@ from states.model.remedy import advise_repair
 def apply_exports_argv(config: Config, node: str, service: str) -> Call:
     """The folder of a share keeps the share's rights."""
     shared = {(config.mount_of(one), one.folder_names) for one in config.share.values() if one.is_managed}
-    words = [hashlib.sha256(render_exports(config).encode()).hexdigest()[:16], followed_address(config) or "-"]
+    served = render_exports(config) + ("" if config.nfs.version3 is None else f"NFS 3: {config.nfs.version3}")
+    words = [hashlib.sha256(served.encode()).hexdigest()[:16], followed_address(config) or "-"]
     for name, one in config.export.items():
         opens = one.write and (config.mount_of(one), one.folder_names) not in shared
         words += (name, config.mount_of(one), "/".join(one.folder_names), "open" if opens else "leave")

@@ -25,11 +25,17 @@ reload_exports() { # clients keep their connections and locks, unless the server
 		# The address may have moved during that start.
 		has_nfs_address || is_given_nfs_address || { ! nfsd_runs || service stop nfs-server; return; }
 	fi
+	! serves_other_versions || service restart nfs-server || return
 	local complaints code=0
 	complaints=$(timeout -k 1 30 exportfs -r 2>&1) || code=$?
 	[ -z "$complaints" ] || printf '%s\n' "$complaints" >&2
 	[ "$code" != 1 ] || ! are_owners_slips "$complaints" || return 0
 	return "$code"
+}
+serves_other_versions() { # the server reads them only at its start
+	local versions
+	[ -r "$NFS_CONF" ] && nfsd_runs && [ -r /proc/fs/nfsd/versions ] && read -r versions </proc/fs/nfsd/versions || return
+	case $versions in *+3*) grep -qx 'vers3 = n' "$NFS_CONF" ;; *) grep -qx 'vers3 = y' "$NFS_CONF" ;; esac
 }
 has_nfs_address() { [ -n "$(ip -o addr show to "$followed")" ]; }
 is_given_nfs_address() { # ctdb chooses the interface, then starts the server, and adds the address last

@@ -9,7 +9,7 @@ import shlex
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.config.export import ExportSection
+from orchestrator.config.export import ONLY_NFS4_LINE, SUBTREE_CHECK, ExportSection, checks_subtree
 from orchestrator.config.service import mount_unit_name
 from orchestrator.config.share import STATE_FOLDER
 from orchestrator.config.validate_exports import HOST_NAMES
@@ -84,10 +84,10 @@ def _export_line(config: Config, export: ExportSection) -> str:
     mount = config.mount_of(export)
     path = _path(config, export)
     flavours = [one for one in export.option_list if one.startswith("sec=")]  # rw and squashing count only behind it
-    options = ["sync", "no_subtree_check"]
+    options = ["sync", SUBTREE_CHECK if checks_subtree(export.option_list) else f"no_{SUBTREE_CHECK}"]
     if not NEEDS_ESCAPE.search(mount.encode()):  # exportfs passes an option on without its escapes
         options.append(f"mountpoint={mount}/")
-    options += (one for one in export.option_list if one not in flavours)
+    options += (one for one in export.option_list if one not in flavours and checks_subtree([one]) is None)
     if not any(one.startswith("fsid=") for one in options):
         options.append(f"fsid={hashlib.sha256(path).hexdigest()[:32]}")
     clients = sorted(
@@ -124,11 +124,15 @@ def nfs_files(config: Config, node: str) -> Iterator[NodeFile]:
     """The files of one node. A server that never moves keeps its lists of clients where its distribution does."""
     if not config.export or node not in config.storage_nodes or config.nfs.node not in ("", node):
         return
-    yield NodeFile(EXPORTS, render_exports(config))
+    if settings := _server_settings(config):  # first, because exports without it mean a server with NFS 3
+        yield NodeFile(PLACES["NFS_CONF"], NOTICE + settings, ours=True)
+    exports = render_exports(config)
+    yield NodeFile(
+        EXPORTS, exports, is_earlier=lambda found: _with_one_subtree_option(found).strip() == exports.strip()
+    )
     if not config.nfs_address:
         return
     yield NodeFile(SERVER, render_server_script(config), ours=True)
-    yield NodeFile(PLACES["NFS_CONF"], f"{NOTICE}[general]\ninclude = -{SETTINGS}\n", ours=True)
     # ctdb moves the address while GFS2 still waits for a fence. A server that starts without its lists frees all locks.
     patience = "infinity" if config.filesystem else "90"
     yield NodeFile(STATE_UNIT_PATH, NOTICE + STATE_UNIT.format(patience=patience), ours=True)
@@ -142,6 +146,17 @@ def nfs_files(config: Config, node: str) -> Iterator[NodeFile]:
         ):  # 10.interface adds and removes the address
             script = f'#!/bin/sh\n{NOTICE}case $1 in {events}) exec /bin/sh {SERVER} "$@" ;; esac\n'
             yield NodeFile(PLACES["NFS_EVENT_SCRIPT"].replace("NUMBER", str(number)), script, "0755", ours=True)
+
+
+def _server_settings(config: Config) -> str:
+    """In the form of nfs.conf(5)."""
+    versions = {None: "", True: "[nfsd]\nvers3 = y\n", False: f"[nfsd]\n{ONLY_NFS4_LINE}\n"}[config.nfs.version3]
+    return versions + f"[general]\ninclude = -{SETTINGS}\n" * bool(config.nfs_address)
+
+
+def _with_one_subtree_option(text: str) -> str:
+    """Return exports that mean the same, with the option that counts in the place of the first one."""
+    return re.sub(r"(?:no_)?subtree_check(,\S*?)?,((?:no_)?subtree_check)", r"\2\1", text)
 
 
 def _drop_in(unit: str, text: str) -> NodeFile:

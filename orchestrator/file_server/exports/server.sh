@@ -54,6 +54,7 @@ serve() {
 	forbid_delegations
 	# shellcheck disable=SC2016 # another shell reads its variables
 	unshare -u sh -c 'echo "$0" >/proc/sys/kernel/hostname; exec rpc.nfsd "$@"' "nfs-$address" -L "$lease_seconds" -G "$grace_seconds" || return
+	grep -q +3 /proc/fs/nfsd/versions || return 0 # only NFS 3 has lockd
 	if has_entries "$state/notify/sm.bak"; then start_notifier; else echo Y >/proc/fs/lockd/nlm_end_grace; fi
 	return 0
 }

@@ -96,4 +96,4 @@ def samba_programs(config: Config, node: str) -> tuple[str, ...]:
 
 
 def _clustering_on_node(config: Config, node: str) -> str:
-    return config.samba.clustering if config.share and node in config.storage_nodes else "none"
+    return config.samba.kind if config.share and node in config.storage_nodes else "none"

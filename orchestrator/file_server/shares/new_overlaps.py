@@ -13,6 +13,7 @@ from orchestrator.file_server.exports.files import EXPORTS, escaped_path
 from orchestrator.file_server.samba.share_lines import AUTHENTICATED_USERS_SID, EVERYONE_SID
 from orchestrator.layers.own_files import OUR_SHARES
 from orchestrator.node_call import ask_each, call_node, output_of
+from orchestrator.text.config_syntax_helpers import parse_ini_sections
 from orchestrator.transport import Transport
 from states.model.goal import Refused
 from states.model.remedy import APPLY_CONFIG, advise_edit
@@ -49,10 +50,7 @@ def new_overlaps(config: Config, texts: list[str]) -> list[Overlap]:
 def _as_served(config: Config, text: str) -> Config:
     """Return `config` with only the shares and exports that the node serves from the same folder, and with the access
     lists that they have on the node."""
-    sections = {
-        name: dict(re.findall(r"^\t([^=\n]+) = ?(.*)$", body, re.MULTILINE))
-        for name, body in re.findall(r"^\[(.+)\]\n((?:\t.*\n?)*)", text, re.MULTILINE)
-    }
+    sections = parse_ini_sections(text)
     shares = {
         name: _with_lists(one, sections[name])
         for name, one in config.share.items()

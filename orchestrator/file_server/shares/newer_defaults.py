@@ -12,7 +12,6 @@ from states.model.remedy import APPLY_CONFIG, advise_decision, advise_edit
 NEWER_DEFAULTS = ProblemKind("newer-samba-defaults", Severity.NOTICE)
 GUESTS_AND_WINDOWS = ProblemKind("guests-and-windows", Severity.NOTICE)
 WITHOUT = {
-    "admins": "any writer can lock all others out of a share",
     "streams": "Windows and Macs cannot store all of a file",
     "announce": "Explorer and Finder do not list the pair",
 }

@@ -17,6 +17,7 @@ write_files() { # PATH MODE CONTENT...: all are on disk, whole, before the first
 		words=$(accepted "$path" 2>&1) || { printf '%s was not replaced, its program refuses the new one: %s\n' "$path" "$words"; forget_new $paths; return 1; }
 	done
 	for path in $paths; do
+		[ "$path" != "$NFS_CONF" ] || continue # exportfs fails without a word if that folder has a file with another ending
 		cmp -s "$path.new" "$path" || [ ! -e "$path" ] || cp -p "$path" "$path.before" || { unwritten "$path" $paths; return 1; }
 	done
 	sync $(for path in $paths; do printf '%s.new ' "$path"; done) || return

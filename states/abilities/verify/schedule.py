@@ -21,10 +21,11 @@ CLOCK_SKEW_SECONDS = 3600.0
 @frozen
 class VerifySchedule:
     """`days`: between two verifies; 0: none is started. `window`: the minutes of the day from which and until which one
-    may start; None: always."""
+    may start; None: always. `waits_first`: the first one is due a period after the schedule began, not at once."""
 
     days: float
     window: tuple[int, int] | None = None
+    waits_first: bool = False
 
     def is_due(self, record: VerifyRecord, now: float, minute_of_day: int) -> bool:
         """True if a verify is to start now."""
@@ -34,7 +35,8 @@ class VerifySchedule:
         # so that a verify which began late in its window does not push the next one to the following day
         early = min(self._window_minutes * 60, period / 2)
         rested = _age(record.started, now) >= min(RETRY_SECONDS, period / 4)
-        return rested and _age(record.last_started, now) >= period - early
+        last = record.last_started or ((record.since or now) if self.waits_first else 0.0)
+        return rested and _age(last, now) >= period - early
 
     def is_overdue(self, record: VerifyRecord, now: float) -> bool:
         """True if no verify has come to its end for two periods."""

@@ -1,0 +1,136 @@
+"""Decides by what the nodes have which defaults hold for a pair. Pure.
+
+A default never moves a share, restarts a daemon, or changes who may do what. A pair that runs without it stays so, until
+cluster.toml names the key.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from ipaddress import ip_address, ip_interface
+from pathlib import PurePosixPath
+
+from attrs import evolve
+
+from orchestrator.config import Config
+from orchestrator.config.assumed_default import AssumedDefault, Safeguard
+from orchestrator.config.export import ONLY_NFS4_LINE, SUBTREE_CHECK, checks_subtree, parse_exports
+from orchestrator.config.safe_defaults import without_defaults
+from orchestrator.config.sections import FREEZE, replication_address
+from orchestrator.config.share import USUAL_ADMINS
+from orchestrator.drbd.adopt.in_force import NodeInForce, NodesInForce
+from orchestrator.drbd.definitions.compare_with_config import KEYS, SECRET, VERIFY_ALG
+from orchestrator.text.config_syntax_helpers import FENCE_PATH, parse_ini_sections
+from orchestrator.text.write_toml import toml_key
+from states.model.goal import Refused
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import APPLY_CONFIG, UP, advise_edit
+
+DEFAULT_NOT_IN_FORCE = ProblemKind("default-not-in-force", Severity.NOTICE)
+USUAL_VERIFY_ALG = "crc32c"
+
+
+def settle_defaults(config: Config, nodes: NodesInForce) -> Config:
+    """Take back each assumed default that a node runs without."""
+    kept = [one for one in config.assumed if any(_runs_without(config, one, node) for node in nodes.answers.values())]
+    return without_defaults(config, kept)
+
+
+def _runs_without(config: Config, default: AssumedDefault, node: NodeInForce) -> bool:
+    sections = {name.lower(): lines for name, lines in parse_ini_sections(node.shares).items()}
+    match default.safeguard:
+        case Safeguard.COMMON_LOCKS:
+            has_asked = bool(config.samba.name or config.samba.addresses)  # both need ctdb
+            return bool(sections) and "\tclustering = yes" not in node.shares and not has_asked
+        case Safeguard.FOLDER | Safeguard.FOLDER_AND_RIGHTS:
+            served = sections.get(default.name.lower(), {}).get("path", "")
+            return PurePosixPath(served) == PurePosixPath(config.mount_of(config.share[default.name]))
+        case Safeguard.ADMINS:
+            managed = (one for one in sections.values() if "read list" in one and "force group" in one)
+            common = (one for one in managed if not one.get("path", "").endswith("/%u"))
+            return any(USUAL_ADMINS not in re.findall(r'"([^"]+)"', one.get("admin users", "")) for one in common)
+        case Safeguard.FENCING:
+            defined = node.resources.get(default.name)
+            return defined is not None and FENCE_PATH not in defined.options.get(("handlers", "fence-peer"), "")
+        case Safeguard.SUBTREE_CHECK:  # it changes the handles of the files that clients have open
+            folder = PurePosixPath(config.folder_of(config.export[default.name]))
+            return any(path == folder and not checks_subtree(options) for path, options in parse_exports(node.exports))
+        case Safeguard.ONLY_NFS4:
+            return any(parse_exports(node.exports)) and ONLY_NFS4_LINE not in node.nfs_settings
+
+
+def kept_default_problems(config: Config) -> Iterator[Problem]:
+    """Yield a note for each default that the pair runs without, with the line that decides it."""
+    for one in config.kept:
+        what, words = _describe(one)
+        advice = advise_edit(words, APPLY_CONFIG)
+        yield Problem(DEFAULT_NOT_IN_FORCE, config.path.name, what, "`up` leaves a running pair so", advice)
+
+
+def _describe(default: AssumedDefault) -> tuple[str, str]:
+    """How the pair differs from a new one, and what to write."""
+    name = default.name
+    match default.safeguard:
+        case Safeguard.COMMON_LOCKS:
+            return "the two Sambas lack common locks", 'write clustering = "ctdb" into [samba], or "plain" to stay so'
+        case Safeguard.FOLDER | Safeguard.FOLDER_AND_RIGHTS:
+            what = f"the share {name} serves the whole file system, not the folder of its name"
+            return what, f'write path = "." into [share.{toml_key(name)}], so that a new pair would do the same'
+        case Safeguard.ADMINS:
+            words = f'write admins = ["{USUAL_ADMINS}"] into [samba], or [] to stay so'
+            return "any writer can lock all others out of a share without administrators", words
+        case Safeguard.FENCING:
+            words = f'write fencing = "{FREEZE}" into [resource.{toml_key(name)}], or "dont-care" to stay so'
+            return f"a node that is cut off goes on writing to {name}", words
+        case Safeguard.SUBTREE_CHECK:
+            words = (
+                f'add "{SUBTREE_CHECK}" to `options` of [export.{toml_key(name)}] while its clients have no file open, '
+                f'or "no_{SUBTREE_CHECK}" to stay so'
+            )
+            return f"the clients of the export {name} can reach the rest of its file system", words
+        case Safeguard.ONLY_NFS4:
+            words = "write version3 = false into [nfs] when all clients use NFS 4, or true to stay so"
+            return "NFS 3 is served, whose clients can crash a node while they wait for locks", words
+
+
+def with_connection_defaults(config: Config, nodes: NodesInForce, new_secret: str) -> Config:
+    """Give each resource a secret and a checksum for `verify`, unless cluster.toml has these keys. What a node has
+    already goes first. Otherwise they are added only if all nodes can get them now, because two nodes with different
+    ones do not connect."""
+    resources = dict(config.resource)
+    for name in _own_resources(config):
+        defined = nodes.definitions_of(name)
+        follow = all(one.is_ours and not one.is_edited and one.is_at_rest for one in defined)
+        can_add = follow and nodes.answers.keys() == set(config.node_names)
+        for option, default in ((SECRET, new_secret), (VERIFY_ALG, USUAL_VERIFY_ALG)):
+            if KEYS[option] not in config.given.get(name, ()) and not getattr(resources[name], KEYS[option]):
+                found = (one.options[option] for one in defined if one.is_ours and option in one.options)
+                value = next(found, default if can_add else "")
+                resources[name] = evolve(resources[name], **{KEYS[option]: value})  # type: ignore[arg-type]  # both are text
+    return evolve(config, resource=resources)
+
+
+def _own_resources(config: Config) -> list[str]:
+    """Those that cluster.toml defines. DRBD 8.3 cannot change a connection that runs."""
+    return [] if config.cluster.uses_cman else [name for name in config.resource if name not in config.found]
+
+
+def refuse_copy_among_clients(config: Config, nodes: NodesInForce) -> Refused | None:
+    """Refuse a new pair that would replicate where its clients are, only because `replication_address` is left out."""
+    served = [*config.samba.addresses, *filter(None, (one.address for one in config.service.values()))]
+    if not nodes.is_new_pair(config) or not (served or config.share or config.export):
+        return None
+    networks = [ip_interface(one).network for one in served]
+    for node in (name for name in config.storage_nodes if not config.node[name].replication_address):
+        address = replication_address(config, node)
+        if not networks or any(ip_address(address) in one for one in networks):
+            seen = (
+                f"DRBD would use {address}, where the clients are. It sends all files and password hashes unencrypted"
+            )
+            words = (
+                "write `replication_address` into each [node.NAME]: the node's address on a cable between the servers. "
+                "To use the clients' network all the same, write the node's address there"
+            )
+            return Refused("copy-among-clients", f"set up {config.cluster.name}", seen, advise_edit(words, UP))
+    return None
