@@ -680,9 +680,11 @@ class Config:
         """The sizes of a resource's disks, and of the logical volumes on it."""
         section, service = self.resource[resource], service_of_resource(self, resource)
         disks = {"0": section.size, **section.sizes}
+        above = (one for name, one in self.filesystem.items() if not self.further_disks(name))
         return WantedSizes(
             tuple((int(number), _size_in_kib(size)) for number, size in disks.items() if size),
             _size_in_kib(service[1].size) if service is not None and service[1].size else 0,
+            sum(_size_in_kib(one.size) for one in above if one.resource == resource),
         )
 
     def wanted_resource_state(self, name: str) -> WantedResource:

@@ -48,10 +48,12 @@ class ActiveVolume:
 
 @frozen
 class WantedSizes:
-    """The sizes in cluster.toml. `disks`: the number of a volume, and the least size of its backing disks."""
+    """The sizes in cluster.toml. `disks`: the number of a volume, and the least size of its backing disks.
+    `file_systems`: the sum of the GFS2s that have only volume 0 below them."""
 
     disks: tuple[tuple[int, int], ...] = ()
     service_volume: int = 0
+    file_systems: int = 0
 
     def __bool__(self) -> bool:
         return bool(self.disks or self.service_volume)

@@ -10,7 +10,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.layers.service.serving import ServiceStack, service_config
-from fixtures.sim.layers.stage import Scene, play
+from fixtures.sim.layers.stage import Scene, play, stack_config
 from fixtures.sim.routine_work import (
     CELL,
     GFS2_CELL,
@@ -148,6 +148,27 @@ def test_no_disk_is_enlarged_unless_both_can_be():
         await refused(scene, "room-on-every-disk", "has only 20.0 MiB free")
 
     on_a_service(act)
+
+
+def test_the_same_size_for_resource_and_gfs2_is_refused_before_a_node_stops():
+    def wanting(resource, file_system):
+        config = stack_config()
+        sections = {name: evolve(one, size=file_system) for name, one in config.filesystem.items()}
+        return with_keys(evolve(config, filesystem=sections), size=resource)
+
+    async def act(scene):
+        await scene.brought_up()
+        make_disks_logical_volumes(scene.stack, (500 * MIB, 500 * MIB))
+        scene.world.config = wanting("832M", "832M")
+        await refused(scene, "room-on-every-disk", 'write size = "837M" in [resource.r0]')
+        scene.world.config = wanting("837M", "832M")
+        await refused(scene, "grow-with-one-primary", f"down --node {OTHER}")
+        scene.world.config = wanting("832M", "824M")  # a simulated disk has whole cells
+        assert (await scene.operator.run(Direction.DOWN, only=OTHER)).code == 0
+        said = await scene.up()
+        assert (said.code, sizes(scene)) == (0, ([824, 824], 824)), said.text
+
+    judged(play(1, act, wanting("", "100M"), cell_kib=GFS2_CELL))
 
 
 def make_disks_thin(scene: Scene, pools_mib: tuple[int, int], free_mib: int = 0) -> None:

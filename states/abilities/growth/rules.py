@@ -52,7 +52,27 @@ def _refuse_growth_without_room(asked: RuleContext) -> Found:
             )
         if found := _refuse_growth_beyond_pool(side, kib, asked.wanted.name):
             return found
-    return None
+    return _refuse_growth_short_of_volumes(asked, kib) if asked.own_side.volume.number == 0 else None
+
+
+def _refuse_growth_short_of_volumes(asked: RuleContext, kib: int) -> Found:
+    """Refuse disks on which the volumes of the GFS2s would not fit. LVM would say so only after the resync, while
+    one node is still stopped."""
+    wanted, sides = asked.wanted, asked.resource_pair.sides
+    if not (volumes_kib := wanted.sizes.file_systems):
+        return None
+    needed_kib = (-(-volumes_kib // EXTENT_KIB) + 1) * EXTENT_KIB  # one more for the label of LVM
+    if not all(side.volume.metadata_on for side in sides):
+        needed_kib = disk_kib_for_data(needed_kib, wanted.peer_count)
+    disk_kib = max(kib, min(side.volume.backing_size or 0 for side in sides))
+    if disk_kib >= needed_kib:
+        return None
+    seen = (
+        f"the disks would have {disk_kib // MIB} MiB, but {volumes_kib // MIB} MiB of file systems need "
+        f"{needed_kib // MIB} MiB with the metadata of DRBD and LVM"
+    )
+    words = f'write size = "{needed_kib // MIB}M" in [resource.{wanted.name}], or a smaller size for the file system'
+    return seen, _then_up(ManualTaskKind.EDIT_CONFIG, words)
 
 
 def _refuse_growth_beyond_pool(side: ResourceOnNode, kib: int, resource: str) -> Found:
