@@ -161,6 +161,9 @@ class SuperviseSection:
     verify_hours: str = ""
     """When such a verify may start, in the supervisor's local time. Empty: at any time. Values: such as
     `"22:00-04:00"`."""
+    update_hours: str = field(default="02:00-05:00", kw_only=True)
+    """When the supervisor may begin to install the updates that are [held back](../guide/upkeep.md#automatic-updates)
+    from the automatic ones, in its local time. Empty: never. Values: two times of the day."""
     listen: str = "127.0.0.1:9943"
     """Where the [page](../guide/supervise.md#the-page) and [metrics](metrics.md) are served. Empty: no port.
     Values: address:port."""
@@ -191,8 +194,12 @@ class SuperviseSection:
     @property
     def verify_window(self) -> tuple[int, int] | None:
         """`verify_hours` as two minutes of the day. None if it is empty, or cannot be read."""
-        found = re.fullmatch(f"{TIME_OF_DAY}-{TIME_OF_DAY}", self.verify_hours)
-        return (60 * int(found[1]) + int(found[2]), 60 * int(found[3]) + int(found[4])) if found else None
+        return _minutes_of_day(self.verify_hours)
+
+    @property
+    def update_window(self) -> tuple[int, int] | None:
+        """The same for `update_hours`."""
+        return _minutes_of_day(self.update_hours)
 
     def verify_days_of(self, resource: str) -> float:
         """Days between two verifies of this resource; 0 if none is scheduled."""
@@ -200,6 +207,11 @@ class SuperviseSection:
         if self.verify_days is None:
             return USUAL_VERIFY_DAYS if policy == "repair" else 0.0
         return 0.0 if policy == "off" else self.verify_days
+
+
+def _minutes_of_day(hours: str) -> tuple[int, int] | None:
+    found = re.fullmatch(f"{TIME_OF_DAY}-{TIME_OF_DAY}", hours)
+    return (60 * int(found[1]) + int(found[2]), 60 * int(found[3]) + int(found[4])) if found else None
 
 
 def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resources: tuple[str, ...]) -> Iterator[str]:
@@ -233,6 +245,8 @@ def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resour
         yield f'supervise.without: "alerts" or "backup" was expected, found {word!r}'
     if section.page.key and not section.page.certificate:
         yield "supervise.page.key: it needs a `certificate`, which it belongs to"
+    if section.update_hours and len(set(section.update_window or ())) != 2:
+        yield f'supervise.update_hours: two times like "02:00-05:00" were expected, found {section.update_hours!r}'
     yield from _verify_schedule_problems(section)
     yield from _alerts_problems(section.alerts)
     yield from _dns_names_section_problems(section.names, nodes)

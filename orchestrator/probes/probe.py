@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
+from typing import Any
 
 from attrs import Factory, field, frozen
 
@@ -29,6 +30,7 @@ class Question:
         lambda self: lambda: KnownVerifies.from_facts(self.facts), takes_self=True
     )
     journal: Journal | None = None  # that of the supervisor, for the jobs that a probe starts
+    log: Any = None  # the same
 
     @property
     def config(self) -> Config:

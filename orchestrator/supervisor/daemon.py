@@ -590,7 +590,13 @@ def create_routine_listeners(
 
     def make_question(facts: ClusterFacts) -> Question:
         return Question(
-            remote, facts, clock(), may_repair=True, read_verifies=scheduler.read_known_verifies, journal=journal
+            remote,
+            facts,
+            clock(),
+            may_repair=True,
+            read_verifies=scheduler.read_known_verifies,
+            journal=journal,
+            log=log.bind(cluster=remote.config.cluster.name),
         )
 
     return scheduler, *create_probe_alarms(remote.config, make_question, standing)

@@ -96,5 +96,7 @@ RECORD_PATHS = {
     "SENT_ALARMS_FILE": f"{STATE}/sent-alarms",  # what the leading supervisor has sent; until `on_nodes` ends
     "INSTALLING_FILE": f"{STATE}/installing",  # a line of packages, a line of new units; until dpkg has finished them
     "WAITING_UPDATES_FILE": f"{STATE}/waiting-updates",  # a package on each line, from apt; while updates are held back
+    "WAITING_SINCE_FILE": f"{STATE}/waiting-since",  # seconds since the epoch; until no update waits
+    "UPDATE_SETBACK_FILE": f"{STATE}/update-setback",  # JSON with why the nightly update has not ended; as above
     "UPLOAD_FILE": f"{STATE}/upload",  # an archive; until a step unpacks it
 }

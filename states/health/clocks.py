@@ -18,7 +18,9 @@ DATES_MATTER_SECONDS = 3600.0
 """A smaller error makes nothing overdue by much, so it must not stop the backups."""
 DOUBT_SECONDS = 24 * 3600.0
 """For which a clock is doubted if no other one can confirm or contradict it."""
-DATED_CODES = frozenset({"verify-overdue", "backup-old", "trial-restore-old", "no-new-versions", "versions-short"})
+DATED_CODES = frozenset(
+    {"verify-overdue", "backup-old", "trial-restore-old", "no-new-versions", "versions-short", "updates-not-installed"}
+)
 """The alarms that compare a date with the present."""
 
 

@@ -150,6 +150,7 @@ class Goal:
     hand_over: bool = False  # they stop their layers in order when they shut down
     replaces_config: bool = False  # also a cluster.toml that somebody else has given the nodes
     gives_up_restores: bool = False  # those that were interrupted
+    leaves_installation: bool = False  # the nodes' program and cluster.toml stay as they are
     gives_way: str = ""  # on this node, the layers of `left_alone` are stopped before any layer starts
     empties: str | None = None  # the run only moves the addresses away from this node; "": it only gives them back
 

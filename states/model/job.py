@@ -10,6 +10,8 @@ from enum import Enum
 from attrs import frozen
 
 ROLLING_RECORD = "rolling"
+NIGHTLY_SUFFIX = "-nightly"
+"""Ends the holder of an update that a supervisor has begun."""
 
 
 class JobKind(Enum):

@@ -8,7 +8,7 @@ from attrs import evolve, frozen
 
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, WantedResource
-from states.model.job import RESTORING_KINDS, ROLLING_KINDS, Job, JobKind, JobRecord
+from states.model.job import NIGHTLY_SUFFIX, RESTORING_KINDS, ROLLING_KINDS, Job, JobKind, JobRecord
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_decision, orchestrate_command
 from states.model.state_enums import Direction, DiskState, Role
 from states.rules.backup import refuse_backup
@@ -150,6 +150,12 @@ def time_of_unfinished_restore(facts: ClusterFacts, kind: JobKind, source: str, 
 def seen_job(facts: ClusterFacts, *kinds: JobKind) -> SeenJob | None:
     """Return the job of one of these kinds that runs or was interrupted."""
     return next((seen for seen in seen_jobs(facts) if seen.job.kind in kinds), None)
+
+
+def seen_nightly_job(facts: ClusterFacts) -> SeenJob | None:
+    """Return the update that a supervisor has begun, if it runs or was interrupted."""
+    seen = seen_job(facts, JobKind.UPDATE)
+    return seen if seen is not None and seen.job.holder.endswith(NIGHTLY_SUFFIX) else None
 
 
 def job_to_resume(facts: ClusterFacts, kind: JobKind, *, reboots: bool = False) -> Job | None:

@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from fixtures.lab.layout import CLIENT
 from fixtures.lab.office import MIRROR
+from fixtures.lab.system import wait_until
 from tests.lab.cluster import N1, N2
 from tests.lab.office import Writer, until
 from tests.lab.task_pages import type_here
@@ -24,10 +25,13 @@ for deb in old/*.deb; do
     { dpkg-deb -f "new/$name"; echo "Filename: ./$name"; echo "Size: $(stat -c %s "new/$name")"
         echo "SHA256: $(sha256sum <"new/$name" | cut -c -64)"; echo; } >>new/Packages
 done
+printf 'Origin: Debian\nLabel: Debian-Security\nVersion: 13\nSuite: stable-security\nDate: %s\nSHA256:\n %.64s %s Packages\n' \
+    "$(date -Ru -d yesterday)" "$(sha256sum <new/Packages)" "$(stat -c %s new/Packages)" >new/Release
 tar -cC new .
 """
 """Each package gets the new version in its description and in its programs, and keeps its scripts."""
 UPDATES = "/var/local/updates"
+VERSION_AND_JOB = "smbd --version; cat /var/lib/orchestrate/jobs/rolling.job"
 HOLD_APT = 'DPkg::Pre-Invoke { ": >/run/waiting; until [ -e /var/go-on ]; do sleep 1; done"; };'
 
 
@@ -89,6 +93,36 @@ def update_while_a_client_writes(pair):
     assert raised == {N1: "", N2: ""}
     again = type_here(pair, "orchestrate update")
     assert (again.code, again.out) == (0, f"{N1} has no updates.\n{N2} has no updates.\n")
+
+
+def let_a_night_pass_while_a_client_writes(pair):
+    """The nodes have unattended-upgrades, and `update_hours` has begun."""
+    version = offer_new_version(pair, "samba")
+    offer_new_version(pair, "ipmitool")
+    pair.lab.run(CLIENT, "mkdir -p /mnt/night /night && mount --bind /mnt/night /night", timeout=300, check=True)
+    since, boots = pair.sh(CLIENT, "date +%s").strip(), [pair.lab.boots(node) for node in (N1, N2)]
+    writer = Writer(pair, "/night")
+    writer.start()
+    pair.both("apt-get -qq update")
+    print(type_here(pair, "orchestrate status").out)
+
+    def has_ended():
+        said = pair.both("cat /var/lib/orchestrate/update-setback")
+        assert not any("why" in one for one in said.values()), said
+        return all(version in one and '"kind"' not in one for one in pair.both(VERSION_AND_JOB).values())
+
+    try:
+        assert wait_until(has_ended, 900, 10)
+    finally:
+        print(*pair.both(f"journalctl -q -S @{since} -u orchestrate-node | cut -c -250").values(), sep="\n")
+    print(type_here(pair, "orchestrate history").out, f"the client's longest pause: {writer.longest_pause():.1f} s")
+    assert [pair.lab.boots(node) for node in (N1, N2)] == boots
+    writer.assert_nothing_is_lost(next(node for node in (N1, N2) if pair.sh(node, "findmnt -n /srv/files")))
+    assert pair.sh(CLIENT, f"journalctl -q -S @{since} -t python3 -g night-") == ""
+    raised = pair.both(f"journalctl -q -S @{since} -g 'alarm_raised|orchestrate-fence.* is off' | grep -v notice")
+    assert raised == {N1: "", N2: ""}
+    assert json.loads(type_here(pair, "orchestrate status --json").out)["advice"] is None
+    assert type_here(pair, "orchestrate update --plan").out == f"{N1} gets ipmitool.\n{N2} gets ipmitool.\n"
 
 
 def follow_advice_until_none_is_left(pair):

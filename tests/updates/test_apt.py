@@ -7,7 +7,12 @@ import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.updates.apt import download_updates, install_updates, look_for_updates
+from orchestrator.abilities.updates.apt import (
+    download_updates,
+    install_updates,
+    look_for_held_updates,
+    look_for_updates,
+)
 from orchestrator.errors import ConfigError, StepFailedError
 from states.abilities.updates.plan import NodeUpdates, nodes_to_update, refuse_updates
 from tests.support.container_transport import ContainerTransport
@@ -23,6 +28,9 @@ for deb in *.deb; do
     dpkg-deb -f $deb
     printf 'Filename: ./%s\nSize: %s\nSHA256: %.64s\n\n' $deb "$(stat -c %s $deb)" "$(sha256sum <$deb)"
 done >Packages
+printf 'Label: %s\nVersion: %s\nSuite: stable-security\nDate: %s\nSHA256:\n %.64s %s Packages\n' \
+    "$5" "$6" "$(date -Ru)" "$(sha256sum <Packages)" "$(stat -c %s Packages)" >Release
+rm -f /var/lib/apt/lists/_srv*
 echo 'deb [trusted=yes] file:/srv/debs ./' >/etc/apt/sources.list
 """
 pytestmark = pytest.mark.timeout(1800)  # on a fresh machine it builds the image, beside the other tests
@@ -33,8 +41,8 @@ def node(tmp_path):
     """It has `tool` and `old-tool` in version 1."""
     with started(tmp_path, (NODE,), flavour="office-blank") as (machine,):
 
-        def offer(name, version, fields="", script="true"):
-            machine.run(OFFER, name, version, fields, script, check=True)
+        def offer(name, version, fields="", script="true", source=("Debian-Security", "13")):
+            machine.run(OFFER, name, version, fields, script, *source, check=True)
 
         offer("tool", "1")
         offer("old-tool", "1")
@@ -47,6 +55,7 @@ def node(tmp_path):
             offer=offer,
             run=machine.run,
             look=lambda: anyio.run(look_for_updates, remote, NODE),
+            look_at_held=lambda: anyio.run(look_for_held_updates, remote, NODE, ("tool",)),
             download=lambda: anyio.run(download_updates, remote, NODE, print),
             install=lambda updates: anyio.run(install_updates, remote, updates, print),
         )
@@ -62,6 +71,31 @@ def test_new_packages_come_and_none_is_removed(node):
     assert node.run("dpkg-query -W tool").stdout == "tool\t1\n"
     assert node.install(found) is True
     assert node.look() == NodeUpdates(NODE, kept_back=1, reboot_due=True)
+
+
+def test_at_night_only_a_held_package_comes_and_only_as_automatic_updates_would_bring_it(node):
+    def leave_out(*patterns):
+        entries = "".join(f'"{one}";' for one in patterns)
+        node.run('echo "$1" >/etc/apt/apt.conf.d/held', f"Unattended-Upgrade::Package-Blacklist {{{entries}}};")
+
+    leave_out("tool$")
+    node.offer("old-tool", "2")
+    assert node.look_at_held() == NodeUpdates(NODE)
+    node.offer("library", "2")
+    for source in (("Debian", "14"), ("Debian Backports", "13"), ("Debian", "13-updates")):
+        node.offer("tool", "1:2+deb13u1", "Depends: library\n", source=source)
+        with pytest.raises(StepFailedError, match=f"would come from {':'.join(source)}/"):
+            node.look_at_held()
+    node.offer("library", "2")
+    for owners in ("tool$", "lib"):
+        leave_out("tool$", owners)
+        with pytest.raises(StepFailedError, match="your own Unattended-Upgrade::Package-Blacklist"):
+            node.look_at_held()
+    leave_out("tool$", "old-")
+    found = node.look_at_held()
+    assert (found.new, found.only) == ({"library": "2", "tool": "1:2+deb13u1"}, ("tool=1:2+deb13u1",))
+    node.install(found)
+    assert node.look().new == {"old-tool": "2"}
 
 
 def test_a_package_that_fails_is_named_and_keeps_the_next_run_from_stopping_a_node(node):

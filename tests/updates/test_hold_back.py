@@ -3,10 +3,15 @@ installation."""
 
 from __future__ import annotations
 
+import time
+
+import anyio
 import pytest
 
 from fixtures.sim.layers.stage import stack_config
 from orchestrator.abilities.updates import apt, hold_back
+from orchestrator.abilities.updates.held import read_held_updates
+from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
 
 pytestmark = pytest.mark.long
@@ -53,11 +58,14 @@ def with_version(node, version):
 def test_the_daemons_wait_for_update_until_the_settings_are_removed(node):
     assert not node.run(OFFER, "2", check=True).stderr
     assert node.read(hold_back.WAITING_FILE).split() == ["corosync", "samba"]
+    assert abs(int(node.read(hold_back.SINCE_FILE)) - time.time()) < 600
+    node.write(hold_back.SINCE_FILE, "17")
     node.run("NEEDRESTART_SUSPEND=1 unattended-upgrade", check=True, timeout=600)
-    assert with_version(node, "2") == {"corosync-doc", "other"}
+    assert (with_version(node, "2"), node.read(hold_back.SINCE_FILE)) == ({"corosync-doc", "other"}, "17")
     assert node.read(hold_back.WAITING_FILE).split() == ["corosync", "samba"]
     node.run(f"{apt.SCRIPT}\nexport NEEDRESTART_SUSPEND=1; install_updates", check=True)
     assert (with_version(node, "2"), node.read(hold_back.WAITING_FILE)) == (set(NAMES), "")
+    assert node.run(f"test -e {hold_back.SINCE_FILE}").returncode
 
     node.run(f"{hold_back.SCRIPT}\nrelease_updates", check=True)
     node.run(OFFER, "3", check=True)
@@ -84,3 +92,18 @@ def test_needrestart_restarts_only_other_daemons(node):
     node.run(f"{hold_back.SCRIPT}\nrelease_updates", check=True)
     found, said = restarted()
     assert found == {"corosync", "other"}, said
+
+
+def test_automatic_updates_count_as_on_only_while_debian_would_run_them(node):
+    def is_automatic():
+        (found,) = anyio.run(read_held_updates, ContainerTransport([node]), ["node"])
+        assert found.packages == ("corosync", "samba")
+        return found.is_automatic
+
+    node.run(OFFER, "2", check=True)
+    assert is_automatic()
+    for setting in ("Unattended-Upgrade", "Enable"):
+        node.write("/etc/apt/apt.conf.d/99owner", f'APT::Periodic::{setting} "0";\n')
+        assert not is_automatic()
+    node.run("rm /etc/apt/apt.conf.d/99owner; systemctl disable apt-daily-upgrade.timer", check=True)
+    assert not is_automatic()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 import anyio
 from attrs import evolve
@@ -17,7 +17,7 @@ from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Outcome
-from states.abilities.updates.plan import SAME_ON_BOTH, NodeUpdates
+from states.abilities.updates.plan import SAME_ON_BOTH, NodeUpdates, why_not_automatic
 from states.model.goal import RefusalKind, Refused
 
 SCRIPT = read_scripts("abilities/updates/apt.sh")
@@ -42,6 +42,23 @@ async def look_for_updates(remote: NodeScriptRunner, node: str) -> NodeUpdates:
     return evolve(found, reboot_due=found.reboot_due or await _boots_another_kernel(remote, node))
 
 
+async def look_for_held_updates(remote: NodeScriptRunner, node: str, held: Sequence[str]) -> NodeUpdates:
+    """As `look_for_updates`, for these packages and what they depend on. Also raises StepFailedError if automatic
+    updates would have left one of them out anyway."""
+    found = await look_for_updates(remote, node)
+    only = tuple(f"{name}={version}" for name, version in found.new.items() if name in held)
+    if not only:
+        return NodeUpdates(node, installed=found.installed, unfinished=found.unfinished)
+    calls = ("limit_updates", *only), ("look_at_limited_updates",)
+    outcome = await call_node(remote.transport, node, SCRIPT, *calls, limit=LOOK_SECONDS)
+    text = _output(outcome, node, "plan the updates", is_logged=False)
+    said = OutputSections.parse(text)
+    sources = dict(re.findall(r"^Inst ([^\s:]+)\S* (?:\[\S+\] )?\(\S+ (.*?) ?\[\w+\]\)", text, re.MULTILINE))
+    if why := why_not_automatic(sources, said.get("release") or "", (said.get("left-out") or "").split(), held):
+        raise StepFailedError(f"on {node}, {why}")
+    return NodeUpdates(node, parse_updates(node, text).new, found.installed, unfinished=found.unfinished, only=only)
+
+
 def parse_updates(node: str, text: str) -> NodeUpdates:
     """Parse the output of the shell function `look_for_updates`."""
     sections = OutputSections.parse(text)
@@ -58,16 +75,17 @@ def parse_updates(node: str, text: str) -> NodeUpdates:
     )
 
 
-async def download_updates(remote: NodeScriptRunner, node: str, show: ShowPercent) -> None:
-    """Download the node's updates without installing them. Raises RefusedError and StepFailedError."""
-    _output(await _call_with_progress(remote, node, ("download_updates",), show), node, "download the updates")
+async def download_updates(remote: NodeScriptRunner, node: str, show: ShowPercent, only: Sequence[str] = ()) -> None:
+    """Download the node's updates without installing them. `only`: as in NodeUpdates. Raises RefusedError and
+    StepFailedError."""
+    _output(await _call_with_progress(remote, node, ("download_updates",), only, show), node, "download the updates")
 
 
 async def install_updates(remote: NodeScriptRunner, updates: NodeUpdates, show: ShowPercent, guard: str = "") -> bool:
     """Install the updates, and return whether the node needs a reboot now. `guard`: shell text that can prevent the
     installation. Raises RefusedError and StepFailedError."""
     node, call = updates.node, ("install_updates", "reboot" if updates.needs_reboot else "")
-    _output(await _call_with_progress(remote, node, call, show, guard), node, "install the updates")
+    _output(await _call_with_progress(remote, node, call, updates.only, show, guard), node, "install the updates")
     marked = output_of(await call_node(remote.transport, node, SCRIPT, ("is_reboot_marked",))) is not None
     return marked or updates.needs_reboot or await _boots_another_kernel(remote, node)
 
@@ -77,7 +95,7 @@ async def _boots_another_kernel(remote: NodeScriptRunner, node: str) -> bool:
 
 
 async def _call_with_progress(
-    remote: NodeScriptRunner, node: str, call: tuple[str, ...], show: ShowPercent, guard: str = ""
+    remote: NodeScriptRunner, node: str, call: tuple[str, ...], only: Sequence[str], show: ShowPercent, guard: str = ""
 ) -> Outcome:
     prefix = "pm" if call[0] == "install_updates" else "dl"  # an installation begins with a download of nothing
 
@@ -90,8 +108,10 @@ async def _call_with_progress(
 
     async with anyio.create_task_group() as group:
         group.start_soon(follow)
-        effect = CommandEffect.IDEMPOTENT
-        outcome = await call_node(remote.transport, node, f"{SCRIPT}\n{guard}", call, effect=effect, limit=WORK_SECONDS)
+        calls = [("limit_updates", *only), call] if only else [call]
+        outcome = await call_node(
+            remote.transport, node, f"{SCRIPT}\n{guard}", *calls, effect=CommandEffect.IDEMPOTENT, limit=WORK_SECONDS
+        )
         group.cancel_scope.cancel()
     return outcome
 

@@ -1,9 +1,15 @@
 # Updates with apt. Its output goes to a file, because a lost connection must not end it half-way.
 UPDATE_LOG=/var/log/orchestrate-updates.log UPDATE_PROGRESS=/run/orchestrate-updates REBOOT_MARK=/run/reboot-required
+only=''
+
+# needrestart would restart the supervisor that waits for apt.
+limit_updates() { only=$*; export NEEDRESTART_SUSPEND=1; } # PACKAGE=VERSION..., into $only: with what these depend on
 
 # `upgrade --with-new-pkgs` installs a new kernel, and never removes a package. A file that the owner has changed stays.
 apt_upgrade() { # OPTION...
-	LC_ALL=C DEBIAN_FRONTEND=noninteractive APT_LISTCHANGES_FRONTEND=none apt-get upgrade --with-new-pkgs -y -q \
+	# shellcheck disable=SC2086 # its words
+	if [ -n "$only" ]; then set -- install --only-upgrade --no-remove "$@" $only; else set -- upgrade --with-new-pkgs "$@"; fi
+	LC_ALL=C DEBIAN_FRONTEND=noninteractive APT_LISTCHANGES_FRONTEND=none apt-get -y -q \
 		-o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold "$@"
 }
 
@@ -40,6 +46,15 @@ look_for_updates() { # PACKAGE...: also prints the installed versions of these. 
 	[ ! -e "$REBOOT_MARK" ] || echo '==reboot'
 	echo '==simulated'
 	apt_upgrade --simulate 2>&1 || [ -n "$(dpkg --audit)" ]
+}
+
+look_at_limited_updates() {
+	echo '==release'
+	sed -n 's/^VERSION_ID="*\([0-9.]*\).*/\1/p' /etc/os-release
+	echo '==left-out'
+	apt-config dump --no-empty --format '%v%n' Unattended-Upgrade::Package-Blacklist
+	echo '==simulated'
+	apt_upgrade --simulate 2>&1
 }
 
 download_updates() { with_log apt_upgrade --download-only -o APT::Status-Fd=3; }

@@ -3,11 +3,11 @@ affected, because apt itself reads neither list."""
 
 from __future__ import annotations
 
+from orchestrator.abilities.updates.held import SCRIPT
 from orchestrator.config import Config
 from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.node_records import RECORD_PATHS
-from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.model.distributions import DEBIAN, SAMBA_UNITS, all_unit_names
 from states.model.facts import ClusterFacts
@@ -15,8 +15,7 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, advise_repair
 
 UPDATES_NOT_HELD = ProblemKind("updates-not-held", Severity.NOTICE)
-SCRIPT = read_scripts("abilities/updates/hold_back.sh")
-WAITING_FILE = RECORD_PATHS["WAITING_UPDATES_FILE"]
+WAITING_FILE, SINCE_FILE = RECORD_PATHS["WAITING_UPDATES_FILE"], RECORD_PATHS["WAITING_SINCE_FILE"]
 Daemons = tuple[tuple[str, ...], tuple[str, ...]]
 """Debian's packages whose installation restarts some daemons, and the units of these daemons."""
 
@@ -46,17 +45,20 @@ def daemons_of(config: Config) -> Daemons:
 
 
 def render_apt_settings(packages: tuple[str, ...]) -> str:
-    """Return the part of apt.conf. Its hooks note which of the packages `orchestrate update` would install, so that
-    nothing has to ask apt later. They never fail."""
+    """Return the part of apt.conf. Its hooks note which of the packages `orchestrate update` would install, and
+    since when, so that nothing has to ask apt later. They never fail."""
     # A hook that fails makes apt fail, and the list of waiting updates is not worth that.
     note = (
         f"(LC_ALL=C apt-get --simulate upgrade --with-new-pkgs | grep -E '^Inst ({'|'.join(packages)}) ' | cut -d ' ' -f 2 "
-        f">{WAITING_FILE}.new && mv {WAITING_FILE}.new {WAITING_FILE}) 2>/dev/null || true"
+        f">{WAITING_FILE}.new && mv {WAITING_FILE}.new {WAITING_FILE}; "
+        f"if [ ! -s {WAITING_FILE} ]; then rm -f {SINCE_FILE}; elif [ ! -s {SINCE_FILE} ]; then date +%s >{SINCE_FILE}; fi"
+        ") 2>/dev/null || true"
     )
     held = "".join(f'\t"{package}$";\n' for package in packages)
     return (
         "// Written by `orchestrate up`.\n"
-        "// These packages restart their daemons, which clients depend on. To install them: orchestrate update\n"
+        "// These packages restart their daemons, which clients depend on. A supervisor installs them at night,\n"
+        "// on one node after the other. To install them now: orchestrate update\n"
         f"Unattended-Upgrade::Package-Blacklist {{\n{held}}};\n"
         f'APT::Update::Post-Invoke-Success {{ "{note}"; }};\n'
         f'DPkg::Post-Invoke {{ "{note}"; }};\n'

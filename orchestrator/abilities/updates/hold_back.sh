@@ -12,4 +12,24 @@ hold_back_updates() { # APT-TEXT NEEDRESTART-TEXT: also if the two programs are 
 	mkdir -p "${NEEDRESTART_SETTINGS%/*}" && put_settings "$NEEDRESTART_SETTINGS" "$2" && put_settings "$APT_SETTINGS" "$1"
 }
 
-release_updates() { rm -f "$APT_SETTINGS" "$NEEDRESTART_SETTINGS" && rm -f $WAITING_UPDATES_FILE; }
+release_updates() { rm -f "$APT_SETTINGS" "$NEEDRESTART_SETTINGS" && rm -f $WAITING_UPDATES_FILE $WAITING_SINCE_FILE $UPDATE_SETBACK_FILE; }
+
+look_held_updates() {
+	[ ! -r $UPDATE_SETBACK_FILE ] || { echo '==setback'; cat $UPDATE_SETBACK_FILE; echo; echo '==unfinished'; dpkg --audit; }
+	[ -s $WAITING_UPDATES_FILE ] || return 0
+	echo '==waiting'; cat $WAITING_UPDATES_FILE
+	[ ! -r $WAITING_SINCE_FILE ] || { echo '==since'; cat $WAITING_SINCE_FILE; }
+	! has_automatic_updates || echo '==automatic'
+}
+
+has_automatic_updates() { # as /usr/lib/apt/apt.systemd.daily decides it
+	command -v unattended-upgrade >/dev/null || return
+	case $(apt-config shell enabled APT::Periodic::Enable interval APT::Periodic::Unattended-Upgrade) in
+	*"='0'"*) false ;;
+	*interval=*) systemctl -q is-enabled apt-daily-upgrade.timer ;;
+	*) false ;;
+	esac
+}
+
+note_setback() { umask 022; put_settings $UPDATE_SETBACK_FILE "$1"; } # JSON
+forget_setback() { rm -f $UPDATE_SETBACK_FILE; }

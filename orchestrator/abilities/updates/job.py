@@ -10,6 +10,7 @@ import anyio
 from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.abilities.up_down.restart import roll, start_all_before_job
 from orchestrator.abilities.updates.apt import ShowPercent, download_updates, install_updates, look_for_updates
+from orchestrator.config import Config
 from orchestrator.errors import RefusedError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -32,9 +33,14 @@ async def find_updates(remote: NodeScriptRunner) -> list[NodeUpdates]:
     `look_for_updates`."""
     config = remote.config
     found = [await look_for_updates(remote, node) for node in (*config.storage_nodes, *config.quorum_only_nodes)]
+    require_fitting_updates(config, found)
+    return found
+
+
+def require_fitting_updates(config: Config, found: Sequence[NodeUpdates]) -> None:
+    """Raises RefusedError if no node may be stopped for these updates."""
     if refused := refuse_updates(found, config.storage_nodes if config.samba.clustering == "ctdb" else ()):
         raise RefusedError(refused)
-    return found
 
 
 def update_nodes(typed: Invocation, due: Sequence[NodeUpdates], bar: PercentBar, *, reboot: bool) -> JobResult:

@@ -14,6 +14,7 @@ from states.model.facts import ClusterFacts
 from states.model.remedy import UP, Advice
 from states.model.state_enums import Role
 from states.model.supervisor_status import SupervisorIdentity, SupervisorStatus, describe_supervisor_status
+from states.rules.jobs import seen_nightly_job
 
 LEAVING_UNSEEN, ELSEWHERE, STANDING_BY, SERVING, LEAVING = range(5)
 """Places of a supervisor, the best first. LEAVING_UNSEEN: its node shuts down, and the leader has no login there. It
@@ -53,9 +54,13 @@ def is_leader_only_late(facts: ClusterFacts, host: str) -> bool:
 
 def leader_to_replace(facts: ClusterFacts, host: str, digest: str) -> SupervisorIdentity | None:
     """Return the leader that a supervisor on `host` should take the lead from, or None. A supervisor with another
-    cluster.toml only observes, and no supervisor interrupts a repair or a command."""
+    cluster.toml only observes, and no supervisor interrupts a repair or a command. The nightly update runs in the
+    leader, so only a shutdown takes the lead from it."""
     leaders = leaders_seen(facts)
     if len(leaders) != 1 or any(node.lease_holder for node in facts.nodes):
+        return None
+    nightly = seen_nightly_job(facts)
+    if nightly is not None and nightly.has_holder and not any(node.leaving for node in facts.nodes):
         return None
     (leader,) = leaders
     if any(node.name == leader.host and not node.reachable for node in facts.nodes):

@@ -44,7 +44,7 @@ def refuse_first_installation(run: RunState) -> Refused | None:
 
 def installs(goal: Goal) -> bool:
     """A run to this goal gives the nodes its cluster.toml."""
-    partial = goal.only or goal.consents or any(one.to for one in goal.resources)
+    partial = goal.leaves_installation or goal.only or goal.consents or any(one.to for one in goal.resources)
     return not (goal.unasked or goal.direction is Direction.DOWN or not goal.cluster or partial)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 
 from attrs import field, frozen
@@ -21,7 +23,8 @@ FINISH_INSTALLATION = "sudo dpkg --configure -a; sudo apt-get --fix-broken insta
 class NodeUpdates:
     """The updates that apt offers on one node. `new`: the version that each package would get. `installed`: the
     versions of SAME_ON_BOTH. `kept_back`: how many updates apt leaves out. `unfinished`: what dpkg says of an
-    installation that was broken off. `reboot_due`: an earlier update waits for a reboot."""
+    installation that was broken off. `reboot_due`: an earlier update waits for a reboot. `only`: PACKAGE=VERSION
+    for apt, if the node is not to get all updates."""
 
     node: str
     new: Mapping[str, str] = field(factory=dict)
@@ -29,11 +32,12 @@ class NodeUpdates:
     kept_back: int = 0
     unfinished: str = ""
     reboot_due: bool = False
+    only: tuple[str, ...] = ()
 
     @property
     def needs_reboot(self) -> bool:
         """Whether the node needs a reboot after these updates, even if they bring no kernel."""
-        return self.reboot_due or bool(NEED_A_REBOOT & self.new.keys())
+        return self.reboot_due or bool(NEED_A_REBOOT & self.new.keys() and not self.only)
 
     def version_afterwards(self, package: str) -> str:
         """Return a package's version after the updates; "" if the node does not have the package."""
@@ -65,3 +69,25 @@ def refuse_updates(found: Sequence[NodeUpdates], clustered: Collection[str]) -> 
             remedy = "give both nodes the same package sources, and the same packages in `apt-mark showhold`"
             return Refused("same-version", "update the nodes", f"{seen}, so they could not serve together", remedy)
     return None
+
+
+def why_not_automatic(sources: Mapping[str, str], release: str, left_out: Sequence[str], held: Sequence[str]) -> str:
+    """Return why unattended-upgrades, with its default origins, would not install all of these packages, or "".
+    `sources`: of each package, as apt prints them. `release`: the node's VERSION_ID. `left_out`: the patterns of
+    Package-Blacklist, which has one of ours for each package of `held`."""
+    version = re.escape(release)
+    trusted = re.compile(rf"Debian(-Security)?:{version}(\.\d+)?/\S+|Ubuntu:{version}/\w+-security")
+    owners = Counter(left_out) - Counter(f"{name}$" for name in held)
+    for package, places in sources.items():
+        if not any(map(trusted.fullmatch, places.split(", "))):
+            return f"{package} would come from {places or 'an unnamed source'}, and not from the node's own release"
+        if any(_may_match(pattern, package) for pattern in owners):
+            return f"your own Unattended-Upgrade::Package-Blacklist has {package}"
+    return ""
+
+
+def _may_match(pattern: str, package: str) -> bool:
+    try:
+        return re.match(pattern, package) is not None
+    except re.error:  # what its writer meant is not known
+        return True
