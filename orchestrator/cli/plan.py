@@ -13,6 +13,7 @@ import click
 from attrs import evolve
 
 from orchestrator.abilities.backup.nodes import nodes_with
+from orchestrator.abilities.gfs2_cache.new_pair import refuse_leaking_kernel
 from orchestrator.abilities.preparation.look import read_preparation_plan
 from orchestrator.abilities.versions.full_copy import full_copy_findings
 from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, read_config, read_config_to_apply
@@ -106,6 +107,8 @@ async def _read_facts_and_preparation(config: Config, down: bool) -> tuple[Clust
         facts = await look_at_all_nodes(remote, zeros=True)
         if down:
             return facts, Plan()
+        if refused := await refuse_leaking_kernel(remote):
+            return facts, Plan(refused=refused)
         first = await read_preparation_plan(config, remote.transport)
         pools = await full_copy_findings(config, remote.transport, (one.name for one in facts.nodes if one.reachable))
         warnings = (f"{one.what}: {one.evidence}; {one.advice}" for one in pools)

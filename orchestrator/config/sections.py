@@ -84,6 +84,9 @@ class ClusterSection:
     accept_no_fencing: bool = False
     """Allows two Primaries without fencing, with a warning at every `up`. A lost link then becomes a split brain.
     Required for two Primaries without a `[filesystem.NAME]`. Values: boolean."""
+    accept_leaking_kernel: bool = field(default=False, kw_only=True)
+    """Allows a new GFS2 on [Linux 7.2 or 7.3](hazards.md#kernel-leaks), and an update or a reboot that takes a node
+    there. Values: boolean."""
     journal: str = ""
     """The journal file. Empty: `$XDG_STATE_HOME/orchestrate/NAME/journal.jsonl`; without that variable, below
     `~/.local/state`. Values: path."""
@@ -513,6 +516,11 @@ class Config:
             and section.protocol == "C"
             and not self.no_quorum_policy(resource)
         )
+
+    @property
+    def refuses_leaking_kernels(self) -> bool:
+        """Whether the nodes have a GFS2, and the owner has not accepted the kernels that lose memory with it."""
+        return bool(self.filesystem) and not self.cluster.accept_leaking_kernel
 
     def ssh_endpoint_on_nodes(self, node: str) -> tuple[str, int]:
         """The address and port at which the other nodes reach this one's sshd."""

@@ -23,10 +23,20 @@ async def fetch_next_kernels(remote: NodeScriptRunner, nodes: Iterable[str]) -> 
     asked = [node for node in nodes if remote.expected_resources(node)]
     script = f"{look.SCRIPT}\n{SCRIPT}\nlook_next_kernel ''"
     said = await ask_each(asked, lambda node: script_output(remote.transport, node, script, limit=60.0))
-    wanted = remote.config.cluster.wants_drbd_9
+    config, found = remote.config, filter(None, (parse_next_kernel(node, said[node]) for node in asked))
     return tuple(
-        evolve(kernel, wants_drbd_9=wanted) for node in asked if (kernel := parse_next_kernel(node, said[node]))
+        evolve(
+            one,
+            wants_drbd_9=config.cluster.wants_drbd_9,
+            refuses_leaks=config.refuses_leaking_kernels and one.node in config.storage_nodes,
+        )
+        for one in found
     )
+
+
+def with_kernels(kernel: NextKernel, releases: Iterable[str]) -> NextKernel:
+    """Return what a node boots next once it also has these kernels, if its boot loader takes the newest."""
+    return evolve(kernel, release=max((kernel.release, *releases), key=_version_sort_key))
 
 
 def parse_next_kernel(node: str, text: str) -> NextKernel | None:

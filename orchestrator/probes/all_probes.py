@@ -39,7 +39,7 @@ from states.file_server.users.problems import (
     ACCOUNTS_WENT_BACK,
     account_problems,
 )
-from states.health.next_kernel import NEXT_KERNEL, next_kernel_finding
+from states.health.next_kernel import NEXT_KERNEL, leaking_kernel_finding, next_kernel_finding
 from states.health.unserved import SHARE_REFUSES
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts
@@ -82,7 +82,7 @@ async def _ask_preparation(question: Question) -> Answer:
 async def _ask_next_kernel(question: Question) -> Answer:
     kernels = await fetch_next_kernels(question.remote, question.reachable)
     silent = frozenset(question.config.node_names) - {one.node for one in kernels}
-    return Answer(filter(None, map(next_kernel_finding, kernels)), silent)
+    return Answer(filter(None, (next_kernel_finding(one) or leaking_kernel_finding(one) for one in kernels)), silent)
 
 
 async def _ask_accounts(question: Question) -> Answer:

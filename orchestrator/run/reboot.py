@@ -14,18 +14,27 @@ from orchestrator.node_call import call_node
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
-from states.health.next_kernel import next_kernel_finding
+from states.health.next_kernel import NextKernel, leaking_kernel_finding, next_kernel_finding
 from states.model.goal import RefusalKind, Refused
 
 POLL_SECONDS = 1.0
 """Seconds between two looks at a node that boots: nothing there can tell us yet."""
 
 
-async def refuse_boot_without_drbd(remote: NodeScriptRunner, nodes: Iterable[str]) -> None:
-    """Raises RefusedError if one of these nodes would boot a kernel without DRBD, or with another generation of it."""
-    for found in filter(None, map(next_kernel_finding, await fetch_next_kernels(remote, nodes))):
-        seen = f"{found.what}: {found.evidence}"
-        raise RefusedError(Refused("boots-with-drbd", f"reboot {found.where}", seen, found.advice))
+async def refuse_unfit_boot(remote: NodeScriptRunner, nodes: Iterable[str]) -> None:
+    """Raises RefusedError if one of these nodes would boot a kernel without DRBD, with another generation of it, or
+    with GFS2's leak."""
+    for kernel in await fetch_next_kernels(remote, nodes):
+        if found := next_kernel_finding(kernel):
+            seen = f"{found.what}: {found.evidence}"
+            raise RefusedError(Refused("boots-with-drbd", f"reboot {kernel.node}", seen, found.advice))
+        require_no_leak(kernel, f"reboot {kernel.node}")
+
+
+def require_no_leak(kernel: NextKernel, what: str) -> None:
+    """Raises RefusedError if this kernel would bring GFS2's leak to its node. `what` is then refused."""
+    if found := leaking_kernel_finding(kernel):
+        raise RefusedError(Refused("kernel-leaks", what, f"{found.what}: {found.evidence}", found.advice))
 
 
 async def reboot_and_wait(remote: NodeScriptRunner, node: str, guard: str) -> None:
@@ -45,7 +54,7 @@ async def reboot_and_wait(remote: NodeScriptRunner, node: str, guard: str) -> No
                 RefusalKind.UNREACHABLE,
             )
         )
-    await refuse_boot_without_drbd(remote, (node,))
+    await refuse_unfit_boot(remote, (node,))
     command = profile_named_in_config(remote.config).reboot_command
     outcome = await call_node(remote.transport, node, guard, command, effect=CommandEffect.IDEMPOTENT)
     if isinstance(outcome, CommandExited) and 0 < outcome.code < 128:  # otherwise the reboot may have ended the session

@@ -1,9 +1,10 @@
-"""Whether a node still has its DRBD after the next boot. Pure."""
+"""Whether a node can still serve with the kernel of its next boot. Pure."""
 
 from __future__ import annotations
 
 from attrs import frozen
 
+from states.health.leaking_kernels import HARM, advise_other_kernel, leaks
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
 
@@ -15,7 +16,7 @@ class NextKernel:
     """The kernel that a node boots next and the kernel that it runs, each with its DRBD. `release`: the kernel that the
     node boots next. `drbd`: the version of that kernel's module; None if it has none, "" if the module tells no
     version. `running`, `running_drbd`: the same of the kernel that runs. `is_guessed`: the boot loader did not say
-    which kernel it starts, so this is the newest one. `wants_drbd_9`: cluster.toml says so."""
+    which kernel it starts, so this is the newest one. `wants_drbd_9`, `refuses_leaks`: cluster.toml says so."""
 
     node: str
     release: str
@@ -24,6 +25,17 @@ class NextKernel:
     running_drbd: str | None
     is_guessed: bool = False
     wants_drbd_9: bool = False
+    refuses_leaks: bool = False
+
+
+def leaking_kernel_finding(kernel: NextKernel) -> Problem | None:
+    """Return a finding if the next boot takes a node with GFS2 to a kernel that leaks memory. A node that runs one
+    already loses nothing by that, and needs its reboots."""
+    if not (kernel.refuses_leaks and leaks(kernel.release)) or leaks(kernel.running):
+        return None
+    what, seen = f"the kernel that {kernel.node} boots next {HARM}", f"the fault is known in Linux {kernel.release}"
+    advice = advise_other_kernel(f"on {kernel.node}, remove that kernel, or keep apt from installing it")
+    return Problem(NEXT_KERNEL, kernel.node, what, seen, advice)
 
 
 def next_kernel_finding(kernel: NextKernel) -> Problem | None:

@@ -19,6 +19,7 @@ from attrs import define, field, frozen
 
 from fixtures.conformance.lab_stage import DRBD_9, lab_spec
 from fixtures.lab import Lab, LabError, LabSpec
+from fixtures.lab.config import ANY_KERNEL
 from fixtures.lab.logs import keep_machine_logs
 from fixtures.lab.system import wait_until
 
@@ -114,6 +115,12 @@ class Said:
         return json.loads(self.out)
 
 
+def knows_leaking_kernels(program: tuple[str, ...]) -> bool:
+    """The checkout of an earlier release would refuse the key `accept_leaking_kernel`."""
+    checkouts = (Path(word.removeprefix("PYTHONPATH=")) for word in program if word.startswith("PYTHONPATH="))
+    return all((one / "states/health/leaking_kernels.py").exists() for one in checkouts)
+
+
 @define
 class Cluster:
     """Two lab nodes and an `orchestrate` that starts with an empty journal of its own."""
@@ -183,8 +190,14 @@ class Cluster:
             assert old in text, old
             text = text.replace(old, new)
         path = self.lab.config_path.parent / "test.toml"
-        path.write_text(text)
+        path.write_text(text if knows_leaking_kernels(self.program) else text.replace(ANY_KERNEL, ""))
         return path
+
+    def accept_any_kernel(self) -> None:
+        """In the file that `init` has written, if that has a GFS2."""
+        text = self.at.read_text() if self.at is not None and self.at.exists() else ""
+        if "[filesystem." in text and "accept_leaking_kernel" not in text and knows_leaking_kernels(self.program):
+            self.at.write_text(text.replace("[cluster]\n", f"[cluster]\n{ANY_KERNEL}"))
 
     def resource(self, *lines: str) -> None:
         """Add lines to [resource.r0]."""

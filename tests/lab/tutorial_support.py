@@ -68,6 +68,8 @@ def type_step(pair, text, *, patiently, names=IN_THE_LAB):
                 assert patiently, (line, said)
                 assert time.time() < start + 400, (line, said)
                 time.sleep(10)
+            if line.startswith("orchestrate init "):
+                pair.accept_any_kernel()
             typed_at[line] = start
             print(f"{place}$ {line}  [{time.time() - start:.0f} s]\n{'' if place else said.out}")
     return typed_at

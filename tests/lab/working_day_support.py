@@ -84,6 +84,7 @@ def describe_pair(lab: Lab, folder: Path, layout: str) -> Cluster:
     bmcs = "--bmc 10.99.0.1:6231 --bmc 10.99.0.1:6232 --bmc-user admin --password-stdin"
     options = f"--{layout} --disk {DISK} {addresses} {bmcs} --alerts nowhere --backup-to nowhere"
     type_and_succeed(pair, f"echo lab | orchestrate init {options} 10.99.0.11 10.99.0.12")
+    pair.accept_any_kernel()
     return pair
 
 

@@ -1,6 +1,7 @@
 """`up` gives the nodes the limit for GFS2's cache, and `check` misses it where the kernel needs it."""
 
 import json
+from unittest import mock
 
 import pytest
 from attrs import evolve
@@ -10,12 +11,14 @@ from fixtures.sim.layers.stage import play
 from fixtures.sim.transport import SimTransport
 from orchestrator.abilities.gfs2_cache.install import PROGRAM_PATH, UNIT, install_cache_limit
 from orchestrator.abilities.gfs2_cache.probe import PROBES
+from orchestrator.abilities.updates import apt
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import call_node
 from orchestrator.probes.probe import Question
 from orchestrator.remote_command import CommandEffect
+from tests.sim.jobs_support import APT, on_pair
 
 
 def remote_with(scene, cached_files):
@@ -70,9 +73,56 @@ def test_check_names_a_kernel_that_leaks_also_without_a_limit(release):
     assert not play(0, act).unknown()
 
 
-def test_up_warns_of_a_kernel_that_leaks(tmp_path):
+def with_owners_word(config):
+    return evolve(config, cluster=evolve(config.cluster, accept_leaking_kernel=True))
+
+
+def install_kernel(machine, release):
+    """It has the same DRBD as the one that runs."""
+    usual = machine.tools["modinfo"]
+    machine.tools["modinfo"] = lambda call: usual(evolve(call, argv=["modinfo", *call.argv[-3:]]))
+    machine.files.makedirs("/boot")
+    machine.files.write(f"/boot/vmlinuz-{release}", "")
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+def test_a_new_pair_gets_a_kernel_that_leaks_only_with_the_owners_word(tmp_path, is_running):
+    async def act(scene):
+        terminal, machine = Terminal(scene.world, scene.world.config, tmp_path), scene.world.machines[1]
+        install_kernel(machine, "7.3.8")
+        machine.release = "7.3.8" if is_running else machine.release
+        for command in ("plan", "up"):
+            done = await terminal.type("-c", str(terminal.file), command)
+            assert (done.code, "accept_leaking_kernel" in done.out + done.err) == (3, True), done
+        assert not machine.files.exists("/etc/drbd.d/r0.res")
+        terminal.config = with_owners_word(terminal.config)
+        done = await terminal.type("-c", str(terminal.file), "up", "--json")
+        assert (done.code, "kernel-leaks" in done.out) == (0, False)
+
+    assert not play(0, act).unknown()
+
+
+def test_update_takes_no_node_to_a_kernel_that_leaks_without_the_owners_word(tmp_path):
+    async def act(pair):
+        with mock.patch.object(apt, "SCRIPT", APT.replace("Inst libc6", "Inst linux-image-7.2.7+deb13-amd64")):
+            assert "kernel-leaks" in (await pair.type("update", code=3)).err
+        install_kernel(pair.scene.world.machines[1], "7.2.7")
+        for command in ("update", "restart --rolling --reboot"):
+            assert "kernel-leaks" in (await pair.type(*command.split(), code=3)).err
+        assert sum("boots next may lose memory" in one["what"] for one in (await pair.status())["alarms"]) == 1
+        assert (pair.installed, pair.runs_drbd(0), pair.runs_drbd(1)) == ([], True, True)
+        pair.terminal.config = with_owners_word(pair.terminal.config)
+        await pair.type("update")
+        await pair.assert_updated_and_whole()
+
+    on_pair(tmp_path, "both serve", act)
+
+
+def test_up_starts_a_pair_that_exists_on_a_kernel_that_leaks_and_warns(tmp_path):
     async def act(scene):
         terminal, machine = Terminal(scene.world, scene.world.config, tmp_path), scene.world.machines[0]
+        await scene.brought_up()
+        assert (await terminal.type("-c", str(terminal.file), "down")).code == 0
         machine.release = "7.2.7"
         done = await terminal.type("-c", str(terminal.file), "up", "--json")
         (warning,) = [one for one in json.loads(done.out)["warnings"] if "kernel-leaks" in one]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from orchestrator.abilities.gfs2_cache.install import (
@@ -16,18 +15,17 @@ from orchestrator.config import Config
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.probes.probe import Answer, Probe, Question
 from orchestrator.remote_command import CommandEffect
+from states.health.leaking_kernels import HARM, RULE, advise_other_kernel, leaks, linux_series
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import UP, Advice, advise_decision
+from states.model.remedy import UP, Advice
 from states.model.state_enums import Layer
 
-KERNEL_LEAKS = ProblemKind("kernel-leaks", Severity.NOTICE)
-LEAKING_LINUX = ((7, 2), (7, 3))
-"""Their gfs2_meta_read (fs/gfs2/meta_io.c) takes a reference to each block that it reads, which nothing gives back."""
+KERNEL_LEAKS = ProblemKind(RULE, Severity.NOTICE)
 
 
 async def find_leaking_kernels(question: Question) -> list[Problem]:
-    """Return a problem for each node that mounts GFS2 with a kernel that leaks memory. `up` asks, so that the owner
-    hears of the leak before the office depends on that kernel."""
+    """Return a problem for each node that mounts GFS2 with a kernel that leaks memory. `up` asks, because
+    it starts a pair that exists all the same."""
     return [one for one in (await _ask_cache_limit(question)).problems if one.kind is KERNEL_LEAKS]
 
 
@@ -49,8 +47,7 @@ async def _ask_cache_limit(question: Question) -> Answer:
 
 def _problems_of_node(config: Config, node: str, said: str) -> Iterator[Problem]:
     release, _, stopped = said.strip().partition("\n")
-    version = tuple(map(int, re.findall(r"\d+", release)[:2]))
-    if stopped and most_cached_files(config) and version >= FIRST_SLOW_LINUX:
+    if stopped and most_cached_files(config) and linux_series(release) >= FIRST_SLOW_LINUX:
         yield Problem(
             CACHE_LIMIT_NOT_APPLIED,
             node,
@@ -58,13 +55,13 @@ def _problems_of_node(config: Config, node: str, said: str) -> Iterator[Problem]
             f"{UNIT} does not run on Linux {release}",
             Advice("to start it", UP),
         )
-    if version in LEAKING_LINUX:
+    if leaks(release) and config.refuses_leaking_kernels:
         yield Problem(
             KERNEL_LEAKS,
             node,
-            "this kernel may lose memory with each file that GFS2 reads, until the node hangs",
+            f"this kernel {HARM}",
             f"{node} runs Linux {release}, and the fault is known in that series",
-            advise_decision("choose another kernel, or test this one", KERNEL_LEAKS.code),
+            advise_other_kernel(f"give {node} another kernel"),
         )
 
 

@@ -7,6 +7,7 @@ from functools import partial
 import anyio
 
 from orchestrator.abilities.gfs2_cache.install import install_cache_limit
+from orchestrator.abilities.gfs2_cache.new_pair import refuse_leaking_kernel
 from orchestrator.abilities.gfs2_cache.probe import find_leaking_kernels
 from orchestrator.abilities.installation.in_force import (
     FileInForce,
@@ -78,6 +79,8 @@ async def reach_goal(
         async with typed.connect() as remote:
             unprepared: tuple[str, ...] = ()
             if last and (refused := await refuse_new_overlap(config, remote.transport)):
+                raise RefusedError(refused)
+            if (last or prepares) and (refused := await refuse_leaking_kernel(remote)):
                 raise RefusedError(refused)
             if (last or prepares) and not goal.degraded and config.prepare != PrepareSection():
                 await _require_own_config(remote, goal, screen)

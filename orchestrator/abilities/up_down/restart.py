@@ -12,7 +12,7 @@ from orchestrator.abilities.up_down.shares_before_move import require_shares_to_
 from orchestrator.errors import RefusedError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job_records import require_no_job
-from orchestrator.run.reboot import refuse_boot_without_drbd
+from orchestrator.run.reboot import refuse_unfit_boot
 from orchestrator.run.rolling_job import JobRequest, JobResult, NodeWork, run_rolling_job
 from orchestrator.run.run_outcome import RunOutcome
 from orchestrator.run.stop_node import NodeStopper
@@ -32,7 +32,7 @@ def restart_nodes(typed: Invocation, *, reboot: bool) -> RunOutcome:
 
     async def look() -> ClusterFacts:
         async with typed.connect() as remote:
-            await refuse_boot_without_drbd(remote, config.node_names if reboot else ())
+            await refuse_unfit_boot(remote, config.node_names if reboot else ())
             return await look_at_all_nodes(remote)
 
     facts = anyio.run(look)

@@ -13,8 +13,10 @@ from orchestrator.abilities.updates.apt import ShowPercent, download_updates, in
 from orchestrator.config import Config
 from orchestrator.errors import RefusedError
 from orchestrator.node.look_at_all import look_at_all_nodes
+from orchestrator.node.next_kernel import fetch_next_kernels, with_kernels
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.progress_listener import ProgressListener
+from orchestrator.run.reboot import require_no_leak
 from orchestrator.run.rolling_job import JobRequest, JobResult, NodeWork, WorkOnNode
 from states.abilities.updates.plan import NodeUpdates, nodes_to_update, refuse_updates
 from states.health.serving_summary import summarize_serving
@@ -34,7 +36,15 @@ async def find_updates(remote: NodeScriptRunner) -> list[NodeUpdates]:
     config = remote.config
     found = [await look_for_updates(remote, node) for node in (*config.storage_nodes, *config.quorum_only_nodes)]
     require_fitting_updates(config, found)
+    await _require_kernels_without_leak(remote, found)
     return found
+
+
+async def _require_kernels_without_leak(remote: NodeScriptRunner, found: Sequence[NodeUpdates]) -> None:
+    """The reboot would be refused too, but only after its node was stopped."""
+    coming = {one.node: one.new_kernels for one in found}
+    for kernel in await fetch_next_kernels(remote, coming if remote.config.refuses_leaking_kernels else ()):
+        require_no_leak(with_kernels(kernel, coming[kernel.node]), f"update {kernel.node}")
 
 
 def require_fitting_updates(config: Config, found: Sequence[NodeUpdates]) -> None:

@@ -13,6 +13,7 @@ from states.model.job import Job
 
 NEED_A_REBOOT = frozenset({"libc6", "systemd", "dbus", "intel-microcode", "amd64-microcode", "drbd-dkms"})
 """A kernel needs no entry, because the node tells which one it boots next."""
+KERNEL_PACKAGE = re.compile(r"(?:linux-image(?:-unsigned)?|proxmox-kernel)-(\d+\.\d+\S*)")
 SAME_ON_BOTH = ("samba", "ctdb")
 """With ctdb, nodes serve together only if they have the same version of these."""
 FINISH_INSTALLATION = "sudo dpkg --configure -a; sudo apt-get --fix-broken install"
@@ -38,6 +39,11 @@ class NodeUpdates:
     def needs_reboot(self) -> bool:
         """Whether the node needs a reboot after these updates, even if they bring no kernel."""
         return self.reboot_due or bool(NEED_A_REBOOT & self.new.keys() and not self.only)
+
+    @property
+    def new_kernels(self) -> list[str]:
+        """The releases of the kernels that these updates bring."""
+        return [found[1] for name in self.new if (found := KERNEL_PACKAGE.fullmatch(name))]
 
     def version_afterwards(self, package: str) -> str:
         """Return a package's version after the updates; "" if the node does not have the package."""
@@ -73,12 +79,14 @@ def refuse_updates(found: Sequence[NodeUpdates], clustered: Collection[str]) -> 
 
 def why_not_automatic(sources: Mapping[str, str], release: str, left_out: Sequence[str], held: Sequence[str]) -> str:
     """Return why unattended-upgrades, with its default origins, would not install all of these packages, or "".
-    `sources`: of each package, as apt prints them. `release`: the node's VERSION_ID. `left_out`: the patterns of
-    Package-Blacklist, which has one of ours for each package of `held`."""
+    A kernel is left to the owner. `sources`: of each package, as apt prints them. `release`: the node's VERSION_ID.
+    `left_out`: the patterns of Package-Blacklist, which has one of ours for each package of `held`."""
     version = re.escape(release)
     trusted = re.compile(rf"Debian(-Security)?:{version}(\.\d+)?/\S+|Ubuntu:{version}/\w+-security")
     owners = Counter(left_out) - Counter(f"{name}$" for name in held)
     for package, places in sources.items():
+        if KERNEL_PACKAGE.fullmatch(package):
+            return f"the updates would bring the kernel {package}"
         if not any(map(trusted.fullmatch, places.split(", "))):
             return f"{package} would come from {places or 'an unnamed source'}, and not from the node's own release"
         if any(_may_match(pattern, package) for pattern in owners):
