@@ -14,7 +14,7 @@ import anyio
 import click
 
 from orchestrator.config import Config, load
-from orchestrator.config.on_node_paths import NODE_CONFIG
+from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER
 from orchestrator.drbd.adopt.in_force import are_defaults_known_in_force
 from orchestrator.drbd.adopt.run_surveys import (
     ConfigToApply,
@@ -52,6 +52,7 @@ cluster.toml cannot be read: No such file or directory
   To write one for blank servers or a pair that exists: `orchestrate init NODE NODE`, with the names that you type after `ssh`
   To only look at a pair: `orchestrate status NODE NODE`
   To use another file: orchestrate -c FILE ..."""
+ONLY_ROOT_MESSAGE = "only root may read this node's cluster.toml.\n  Type the same with sudo before it"
 
 
 def read_config(obj: dict[str, Path | None]) -> Config:
@@ -75,7 +76,8 @@ def _load_named_config(obj: dict[str, Path | None]) -> Config:
     path = obj["config"] or Path("cluster.toml")
     if path == Path("cluster.toml") and not os.path.lexists(path):
         if not os.access(NODE_CONFIG, os.R_OK):
-            raise ConfigError(NO_CONFIG_MESSAGE)
+            is_closed = os.path.isdir(NODE_FOLDER) and not os.access(NODE_FOLDER, os.X_OK)  # noqa: PTH112 - it never raises
+            raise ConfigError(ONLY_ROOT_MESSAGE if is_closed else NO_CONFIG_MESSAGE)
         path = NODE_CONFIG
     return load(path)
 

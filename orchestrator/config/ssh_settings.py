@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import socket
 
-from orchestrator.config.on_node_paths import NODE_CONFIG, STEPS_UNIT
+from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER, STEPS_UNIT
 from orchestrator.config.sections import Config
 from orchestrator.ssh import ASKED, Identity, Target, Timing
 from orchestrator.ssh.own_node import OwnNodeTransport, RoutingTransport
@@ -14,12 +14,12 @@ from orchestrator.transport import Transport
 
 def node_targets(config: Config) -> list[Target]:
     """How each node is reached."""
-    ssh, written = config.ssh, _written_keys(config)
+    ssh, written, users = config.ssh, _written_keys(config), _users_on_nodes() if config.path == NODE_CONFIG else {}
     return [
         Target(
             name,
             *(config.ssh_endpoint_on_nodes(name) if config.path == NODE_CONFIG else (node.address, node.port)),
-            ssh.user,
+            users.get(name, ssh.user),
             _proxy_command(config),
             ssh.legacy or node.legacy,
             ssh.sudo if "sudo" in written else None,
@@ -27,6 +27,15 @@ def node_targets(config: Config) -> list[Target]:
         )
         for name, node in config.node.items()
     ]
+
+
+def _users_on_nodes() -> dict[str, str]:
+    """The account on each node that has this node's key. `user` of [ssh] is the owner's."""
+    try:
+        lines = (NODE_FOLDER / "peers").read_text().splitlines()
+    except FileNotFoundError:  # until `up` has exchanged the keys
+        return {}
+    return {words[0]: words[1] for words in map(str.split, lines) if len(words) > 1}
 
 
 def bypass_ssh_to_own_node(config: Config, ssh: Transport) -> Transport:

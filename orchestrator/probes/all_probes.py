@@ -154,6 +154,7 @@ FOLDERS_WITH_PROBES: tuple[str, ...] = (
     "abilities.backup",
     "abilities.disks",
     "abilities.gfs2_cache",
+    "abilities.preparation",
     "abilities.updates",
     "abilities.ups",
     "abilities.versions",

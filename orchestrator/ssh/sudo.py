@@ -11,6 +11,7 @@ import asyncio
 import os
 import re
 import shlex
+import subprocess
 import termios
 from contextlib import suppress
 
@@ -26,6 +27,7 @@ from orchestrator.transport import CommandNotSent, TransportFailure
 START = "orchestrate: the command starts here"
 SKIP = f"while IFS= read -r skipped; do [ \"$skipped\" != '{START}' ] || break; done; unset skipped; "
 TRIES = 3
+PASSWORD_COMMAND = "ORCHESTRATE_SUDO_PASSWORD_COMMAND"  # noqa: S105 - the name of a variable
 NO_ANSWER = -1
 LONGEST_LOGGED_LINE = 900
 """sudo logs its arguments, in pieces of about this size. A whole script would flood the journal, and take seconds."""
@@ -88,7 +90,7 @@ async def negotiate_sudo(
     if target.sudo is None:
         return None
     why = said or f"exit {code}"
-    remedy = _requiretty_advice(target) if "must have a tty" in said else passwordless_sudo_advice(target)
+    remedy = _requiretty_advice(target) if "must have a tty" in said else _no_root_advice(target)
     told = f"{target.name}: {target.user} cannot become root with sudo: {why}. {remedy}"
     return CommandNotSent(TransportFailure.AUTHENTICATION, told)
 
@@ -97,11 +99,11 @@ def _sudo_ignore_cache_flag(target: Target) -> str:
     return "" if target.legacy else "-k"  # sudo 1.7.2 of RHEL 5 takes no command with -k
 
 
-def passwordless_sudo_advice(target: Target) -> str:
-    """What to do without a terminal."""
+def _no_root_advice(target: Target) -> str:
+    """What to do without a terminal, or without the right to use sudo."""
     return (
-        f'Write user = "root" in [ssh], or let {target.user} use sudo without a password: on {target.name}, type '
-        f"`visudo -f /etc/sudoers.d/orchestrate` and write: {target.user} ALL=(root) NOPASSWD: ALL"
+        f"If {target.user} may use sudo, type the command at a terminal, or set ${PASSWORD_COMMAND}. "
+        "A program needs an account of its own. To read how: orchestrate explain ssh"
     )
 
 
@@ -117,10 +119,14 @@ async def _try_sudo_with_password(
 ) -> SudoWrapper | CommandNotSent | str:
     """Ask for the password, once for all nodes; again if this node refuses it. Returns why there is none."""
     said, host = "it needs a password", target.name.removeprefix(f"{target.user}@")
+    command = os.environ.get(PASSWORD_COMMAND, "")
     async with known.lock:
         for _ in range(TRIES):
             password = known.value
-            if password is None:
+            if password is None and command:
+                if not (password := await _run_password_command(command)):
+                    return f"{said}, and ${PASSWORD_COMMAND} has given none"
+            elif password is None:
                 password = await prompt_for_password(f"[sudo] password of {target.user} on {host}: ")
             if not password:
                 return said if password is not None else f"{said}, and there is no terminal to ask for it"
@@ -136,9 +142,15 @@ async def _try_sudo_with_password(
             if code == NO_ANSWER:
                 return CommandNotSent(TransportFailure.NO_SESSION, f"{target.name}: sudo: {said}")
             known.value = None
-            if not re.search(SUDO_ASKS_AGAIN, said):
+            if command or not re.search(SUDO_ASKS_AGAIN, said):
                 break
     return said
+
+
+async def _run_password_command(command: str) -> bytes:
+    """Return the first line that it prints; nothing if it fails. Its complaints go to our stderr."""
+    done = await anyio.run_process(command, stdin=subprocess.DEVNULL, stderr=None, check=False)
+    return b"" if done.returncode else done.stdout.partition(b"\n")[0]
 
 
 async def _run_short_command(

@@ -11,11 +11,16 @@ from attrs import frozen
 
 @frozen
 class NodePart:
-    """`place`: a path, or a unit without its suffix. `purpose`: for the manual."""
+    """`place`: a path, an account, or a unit without its suffix. `purpose`: for the manual."""
 
     variable: str
     place: str
     purpose: str
+
+    @property
+    def is_unit(self) -> bool:
+        """Whether `place` is neither a path nor an account."""
+        return not self.place.startswith("/") and not self.variable.endswith("_ACCOUNT")
 
 
 P = NodePart
@@ -64,6 +69,9 @@ NODE_PARTS: dict[str, tuple[NodePart, ...]] = {
         P("PROGRAM_FOLDER", "/usr/local/lib/orchestrate", "the program with its libraries"),
         P("PROGRAM_LINK", "/usr/local/bin/orchestrate", "a link to the program, unless `orchestrate` is already installed on the node"),
         P("SETTINGS_FOLDER", "/etc/orchestrate/node", "cluster.toml with its secrets and the files that it names, the node's SSH key, the script of the hand-over"),
+        P("NODE_ACCOUNT", "orchestrate-node", "the system account with which the nodes log in to each other, unless you log in as root. It has no password"),
+        P("ACCOUNT_HOME", "/var/lib/orchestrate-node", "its home, with the keys of the nodes"),
+        P("ACCOUNT_SUDO_RULE", "/etc/sudoers.d/orchestrate-node", "lets it use sudo"),
         P("SUPERVISOR_UNIT", "orchestrate-node", "the supervisor. Its log: `journalctl -u orchestrate-node`"),
         P("STEPS_UNIT", "orchestrate-steps", "the commands that the supervisor runs on its own node, without SSH. These commands keep running if the supervisor is restarted. The unit turns on systemd's cpu controller, so `CPUWeight`, and not `Nice`, decides between busy services"),
         P("HAND_OVER_UNIT", "orchestrate-hand-over", "stops the node's layers in order when it shuts down"),

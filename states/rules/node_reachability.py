@@ -104,8 +104,8 @@ def hostname_mismatch_refusal(node: NodeFacts) -> Refused:
 
 
 SUDO = (
-    'in [ssh] of cluster.toml, write user = "root". Or let {0} use sudo without a password: on {1}, type '
-    "`visudo -f /etc/sudoers.d/orchestrate` and write: {0} ALL=(root) NOPASSWD: ALL"
+    "if {0} may use sudo on {1}, type the command at a terminal, where it can ask for the password. "
+    "A program needs an account of its own"
 )
 
 
@@ -117,7 +117,7 @@ def refuse_non_root_user(goal: Goal, facts: ClusterFacts, wanted: WantedResource
                 "needs-root",
                 f"{goal.direction.value} {wanted.name}",
                 f"{node.user} is not root on {node.name}, and the steps need root",
-                advise_decision(SUDO.format(node.user, node.name)),
+                advise_decision(SUDO.format(node.user, node.name), "ssh"),
             )
     return None
 

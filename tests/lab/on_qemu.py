@@ -22,6 +22,7 @@ from tests.lab.cluster import N1, N2, Cluster
 from tests.lab.office import Writer, keep_logs
 from tests.lab.tutorial_support import (
     BOTH_SERVE,
+    FROM_A_PASSWORD_STORE,
     IN_THE_LAB,
     ONE_SERVES,
     held_addresses,
@@ -150,7 +151,7 @@ def stages_left(folder):
 
 def play(folder, page):
     """This process runs on the lab's clock, so each of its time limits is in the nodes' seconds."""
-    os.environ.update(HOME=str(folder), XDG_STATE_HOME=str(folder))
+    os.environ.update(HOME=str(folder), XDG_STATE_HOME=str(folder), **FROM_A_PASSWORD_STORE)
     pair = Cluster(Lab(folder / "lab"), folder, at=folder / "cluster.toml")
     for stage in stages_left(folder):
         click.echo(f"== {STAGES.index(stage) + 1} of {len(STAGES)}: {stage.__name__.replace('_', ' ')}")

@@ -16,7 +16,7 @@ from tests.lab.ransomware_support import (
     mapped_mib,
     office_work,
 )
-from tests.lab.tutorial_support import blank_office, steps, type_step, until_status_says
+from tests.lab.tutorial_support import blank_office, steps, type_as_user, type_step, until_status_says
 from tests.lab.versions_support import assert_user_gets_both_back, overwrite_and_delete_after_a_version
 from tests.lab.working_day_support import assert_few_flushes, type_and_succeed
 
@@ -29,6 +29,11 @@ def test_init_up_and_user_add_make_a_share_that_outlasts_a_power_cut(tmp_path, m
         monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
         type_step(pair, "".join(steps()[:4]), patiently=False)
         until_status_says(pair, f"{N2} serves after")
+        for node in (N1, N2):
+            assert "password is required" in type_as_user(pair.lab, node, "sudo -n sh -c :").err
+            assert "orchestrate-node" not in pair.sh(node, "cat ~owner/.ssh/authorized_keys")
+        assert "with sudo" in type_as_user(pair.lab, N1, "orchestrate status").err
+        assert f"{N2} serves after" in pair.sh(N1, "orchestrate status")
         (mount,) = json.loads(type_and_succeed(pair, "orchestrate speed --json"))["mounts"]
         flush_seconds = [disk["flush_seconds"] / disk["flushes"] for disk in mount["small"]["disks"]]
         assert min(flush_seconds) > 0.0005, "the office's disks take 2 ms for each flush that follows a write"

@@ -12,7 +12,7 @@ import pytest
 from fixtures.lab.layout import CLIENT
 from tests.lab.cluster import N1, N2
 from tests.lab.office import ALERTS, Writer, alerts, raised_alerts, until
-from tests.lab.tutorial_support import BOTH_SERVE, ONE_SERVES, blank_office, steps, type_as_user, type_line, type_step
+from tests.lab.tutorial_support import BOTH_SERVE, ONE_SERVES, blank_office, steps, type_line, type_step
 from tests.lab.update_support import offer_new_version
 from tests.lab.versions_support import alarms, listed, run_well, serving, take
 
@@ -34,8 +34,6 @@ def interrupt_up_and_reboot(pair, condition):
     with ThreadPoolExecutor() as threads:
         typed = threads.submit(type_line, pair, "", "echo $$ >up.pid; orchestrate up --no-wait", {})
         try:
-            for node in (N1, N2):  # the lab has no root until `up` has allowed sudo
-                assert type_as_user(pair.lab, node, "until sudo -n true; do sleep 2; done").code == 0
             pair.lab.run(N1, f"until {condition}; do sleep 0.5; done", timeout=900, check=True)
         finally:
             assert not typed.done(), typed.result()

@@ -3,13 +3,16 @@ the disk and the BMCs are those of the lab."""
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 import time
 from contextlib import contextmanager
+from unittest import mock
 
 from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT, parse_size
+from orchestrator.ssh.sudo import PASSWORD_COMMAND
 from tests.lab.cluster import DISK, N1, N2, Cluster, Said, booted, write_ssh_config
 from tests.lab.office import keep_logs, until
 from tests.lab.task_pages import type_at_terminal, type_here
@@ -27,6 +30,9 @@ IN_THE_LAB = {
     "user=anna": "user=anna,password=her-word",
 }
 SUDO_WORD = "his-word"
+ONLY_FOR_THE_LAB = "owner ALL=(root) NOPASSWD: /usr/bin/env"
+FROM_A_PASSWORD_STORE = {PASSWORD_COMMAND: f"echo {SUDO_WORD}"}
+"""For the commands that a test types without a terminal."""
 SOMETHING_TO_DO = 10
 LINK_MBIT = 300
 """With more, the copy takes all of a node's one processor."""
@@ -47,7 +53,7 @@ def type_line(pair, place, line, answers):
     if place:
         return type_as_user(pair.lab, place, line)
     sudo = {f"[sudo] password of owner on {name}: ": SUDO_WORD for name in (N1, N2, "10.99.0.11", "10.99.0.12")}
-    return type_at_terminal(pair, line, answers | sudo)
+    return type_at_terminal(pair, f"unset {PASSWORD_COMMAND}; {line}", answers | sudo)
 
 
 def type_step(pair, text, *, patiently, names=IN_THE_LAB):
@@ -83,7 +89,7 @@ def prepare_blank_office(pair):
     """What the tutorials take for granted: a login, a sudo that asks, and a client that can mount."""
     install = "apt-get update && apt-get install -y --no-install-recommends cifs-utils"
     pair.lab.run(CLIENT, install, timeout=600, check=True)
-    pair.both(f"echo owner:{SUDO_WORD} | chpasswd; rm /etc/sudoers.d/owner; sync")
+    pair.both(f"echo owner:{SUDO_WORD} | chpasswd; echo '{ONLY_FOR_THE_LAB}' >/etc/sudoers.d/owner; sync")
     pair.lab.limit(LINK_MBIT)
     write_ssh_config(pair.lab, pair.folder, "10.99.0.11", "10.99.0.12")
 
@@ -91,7 +97,7 @@ def prepare_blank_office(pair):
 @contextmanager
 def blank_office(folder, disk, **more):
     spec = LabSpec(flavour="office-blank", disk=parse_size(disk), used=True, client=True, **more)
-    with booted(folder / "lab", spec) as lab:
+    with booted(folder / "lab", spec) as lab, mock.patch.dict(os.environ, FROM_A_PASSWORD_STORE):
         made = Cluster(lab, folder, at=folder / "cluster.toml")
         prepare_blank_office(made)
         try:

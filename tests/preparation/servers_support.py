@@ -7,8 +7,6 @@ from orchestrator.text.output_sections import OutputSections
 PRINTED = """
 ==login
 owner
-==sudo
-asks
 ==disks
 /dev/sda\t480103981056\t512\t/dev/disk/by-id/ata-SYSTEM\thas data: PMBR gpt
 /dev/sdb\t16000900661248\t512\t/dev/disk/by-id/wwn-0x5 /dev/disk/by-path/pci-1 /dev/disk/by-id/ata-MODEL_SERIAL{n}\t

@@ -317,10 +317,10 @@ def test_the_table_of_names_is_the_data() -> None:
 
 def parts_table() -> str:
     """What is on a node, as the page shows it."""
-    lines = ["", "| with | path or unit | |", "|---|---|---|"]
+    lines = ["", "| with | path, unit or account | |", "|---|---|---|"]
     for owner, parts in NODE_PARTS.items():
         for part in parts:
-            place = part.place if part.place.startswith("/") else f"{part.place}.service"
+            place = f"{part.place}.service" if part.is_unit else part.place
             lines.append(f"| {owner if part is parts[0] else ''} | `{place}` | {part.purpose} |")
     return "\n".join((*lines, "", ""))
 

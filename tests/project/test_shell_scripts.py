@@ -26,7 +26,10 @@ EXCUSED = {
 UNQUOTED = frozenset(
     {
         *RECORD_PATHS,
+        "ACCOUNT_HOME",
+        "ACCOUNT_SUDO_RULE",
         "KEY_MARK",
+        "NODE_ACCOUNT",
         "ON_NODE",
         "PROGRAMS",
         "STATE",

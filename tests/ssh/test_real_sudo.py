@@ -94,6 +94,17 @@ async def test_with_a_password(new_node: Callable[..., Sshd], home: Home, passwo
     assert password == [f"[sudo] password of {USER} on a: "]
 
 
+@pytest.mark.parametrize(
+    ("command", "uid"), [("echo of the test; echo more", 0), ("echo wrong", 64000), ("false", 64000)]
+)
+async def test_a_password_store_is_asked_once(new_node, home, password, monkeypatch, tmp_path, command, uid) -> None:
+    new_node(f"{USER} ALL=(root) ALL")
+    monkeypatch.setenv("ORCHESTRATE_SUDO_PASSWORD_COMMAND", f"echo asked >>{tmp_path}/log; {command}")
+    async with home.nodes() as nodes:
+        assert await nodes.run(sh("id -u")) == CommandExited(0, b"%d\n" % uid, b"")
+    assert (password, (tmp_path / "log").read_text()) == ([], "asked\n")
+
+
 async def test_without_a_password(new_node: Callable[..., Sshd], home: Home, password: list[str]) -> None:
     new_node(f"{USER} ALL=(root) NOPASSWD: ALL")
     assert await home.says() == CommandExited(0, b"yes\n", b"")
@@ -111,4 +122,4 @@ async def test_a_user_who_may_not_use_it(new_node: Callable[..., Sshd], home: Ho
     assert len(password) == 1
     async with home.nodes("sudo = true") as nodes:
         refused = await nodes.run(sh("id -u"))
-        not_sent(refused, TransportFailure.AUTHENTICATION, f"{USER} is not in the sudoers file", "NOPASSWD: ALL")
+        not_sent(refused, TransportFailure.AUTHENTICATION, f"{USER} is not in the sudoers file", "explain ssh")

@@ -176,8 +176,8 @@ async def test_without_a_terminal_it_says_what_to_do(
     monkeypatch.setattr("orchestrator.ssh.sudo.prompt_for_password", no_terminal)
     server = new_node(PASSWORD)
     async with transport(server, sudo=True) as nodes:
-        line = f"{server.user} ALL=(root) NOPASSWD: ALL"
-        not_sent(await nodes.run(sh(WHO)), TransportFailure.AUTHENTICATION, "no terminal", line, 'user = "root"')
+        ways = ("ORCHESTRATE_SUDO_PASSWORD_COMMAND", "an account of its own")
+        not_sent(await nodes.run(sh(WHO)), TransportFailure.AUTHENTICATION, "no terminal", *ways)
 
 
 ON_A_TERMINAL = """

@@ -4,7 +4,7 @@ ON_NODE=/etc/orchestrate/node
 look_installation() { # $on_nodes: cluster.toml asks for a supervisor on the nodes
 	[ -d $ON_NODE ] || [ -n "${on_nodes:-}" ] || return 0
 	say installation
-	for part in owner program settings admits key.pub; do
+	for part in owner account program settings admits key.pub; do
 		[ ! -r $ON_NODE/$part ] || { printf '%s ' $part; if has_files_of $part; then first $ON_NODE/$part; else echo; fi; }
 	done
 	[ ! -r $REHEARSAL_FILE ] || { printf 'rehearsal '; first $REHEARSAL_FILE || echo; }
@@ -31,11 +31,18 @@ look_installation() { # $on_nodes: cluster.toml asks for a supervisor on the nod
 
 has_files_of() { # PART: its note counts only while they are there
 	case $1 in
+	account) read -r line <$ON_NODE/account; [ "$line" = refused ] || has_account ;;
 	program) [ -x /usr/local/lib/orchestrate/orchestrate ] ;;
 	settings) [ -s $ON_NODE/cluster.toml ] && [ -s /etc/systemd/system/orchestrate-node.service ] ;;
 	admits) [ -s $ON_NODE/known_hosts ] && [ -s $ON_NODE/peers ] ;;
 	key.pub) [ -s $ON_NODE/key ] ;;
 	esac
+}
+
+has_account() {
+	[ -s $ACCOUNT_SUDO_RULE ] || return
+	while read -r line; do case $line in "$NODE_ACCOUNT":*) return 0 ;; esac; done </etc/passwd
+	return 1
 }
 
 look_python() { # Python is started only if the one that was noted is gone

@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 
 from orchestrator.abilities.installation.archive import content_digest
 from orchestrator.abilities.installation.hand_over import hand_over_files
-from orchestrator.abilities.installation.settings import settings_files
+from orchestrator.abilities.installation.settings import settings_digest
 from orchestrator.abilities.rehearsal.record import parse_record
 from orchestrator.arbiters.all_arbiters import arbiter_facts
 from orchestrator.config import Config, replication_address
@@ -37,7 +37,7 @@ class ExpectedInstallation:
     @cached_property
     def settings(self) -> str:
         """The digest of the nodes' cluster.toml, and of the files that it names."""
-        return content_digest(settings_files(self.config))
+        return settings_digest(self.config)
 
     @cached_property
     def hand_over(self) -> str:
@@ -70,6 +70,7 @@ def installation_facts(sections: OutputSections, expected: ExpectedInstallation 
         _reboot_note(said.get("peer-reboots", "").split()),
     )
     found = _add_platform_and_losses(found, said, expected) if on_nodes else found
+    found = evolve(found, needs_account=on_nodes and _needs_account(config, said.get("account", "")))
     found = evolve(found, settings_digest=said.get("settings", ""), program_digest=said.get("program", ""))
     found = evolve(found, supervisor_pid=said.get("runs", ""))
     # the program of an earlier release makes none
@@ -122,4 +123,12 @@ def _login_of_node(config: Config, node: str, said: dict[str, str]) -> NodeLogin
     served = (one.address.partition("/")[0] for one in config.service.values() if one.address)
     addresses = tuple(dict.fromkeys((address, replication_address(config, node), *served)))
     host_key, public_key = (" ".join(said.get(name, "").split()[:2]) for name in ("host-key", "key.pub"))
-    return NodeLogin(node, config.ssh.user, addresses, port, host_key, public_key)
+    # with the account, the login is the same for all who ask, whatever their own user is
+    word, _, owner = said.get("account", "").partition(" ")
+    return NodeLogin(node, owner or config.ssh.user, addresses, port, host_key, public_key, word == "made")
+
+
+def _needs_account(config: Config, noted: str) -> bool:
+    """If sshd has refused the account, the nodes use the owner's login for as long as that may keep its sudo."""
+    is_refusal_accepted = noted == "refused" and config.prepare.sudo_without_password is not False
+    return config.ssh.user != "root" and not noted.startswith("made ") and not is_refusal_accepted

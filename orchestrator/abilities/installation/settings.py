@@ -12,7 +12,7 @@ from typing import Any
 
 from attrs import NOTHING, Factory, evolve, fields, fields_dict, has
 
-from orchestrator.abilities.installation.archive import PackedFile
+from orchestrator.abilities.installation.archive import PackedFile, content_digest
 from orchestrator.abilities.versions.files import guard_files
 from orchestrator.config import Config
 from orchestrator.config.on_node_paths import NODE_JOURNALS, NODE_UNIT, STEPS_UNIT
@@ -71,6 +71,11 @@ def settings_files(config: Config) -> list[PackedFile]:
         *(PackedFile(name, text.encode()) for name, text in guard_files(config).items()),
         *files,
     ]
+
+
+def settings_digest(config: Config) -> str:
+    """Return the digest of those files. Whose login asks does not count, because the nodes do not use it."""
+    return content_digest(settings_files(evolve(config, ssh=evolve(config.ssh, user="root"))))
 
 
 def _read(config: Config, key: str, path: str) -> bytes:

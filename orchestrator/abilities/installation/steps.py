@@ -6,11 +6,12 @@ from anyio import to_thread
 
 from orchestrator.abilities.installation.archive import content_digest, pack
 from orchestrator.abilities.installation.hand_over import hand_over_files
-from orchestrator.abilities.installation.settings import settings_files
+from orchestrator.abilities.installation.settings import settings_digest, settings_files
 from orchestrator.config import Config
-from orchestrator.drbd.step_call import OutgoingStep, StepCall
+from orchestrator.drbd.step_call import OutgoingStep, StepCall, yes_or_no
+from orchestrator.text.node_parts import PLACES
 from states.abilities.installation import steps as kinds
-from states.abilities.installation.facts import logins_digest
+from states.abilities.installation.facts import NodeLogin, admission_digest
 from states.model.facts import NodeFacts
 
 
@@ -36,7 +37,17 @@ def program_archive(config: Config, node: NodeFacts) -> bytes:
 
 def _run_supervisor(out: OutgoingStep) -> list[str]:
     reachable = (node.name for node in out.sender.facts.nodes if node.reachable and node.name != out.step.node)
-    return ["run_supervisor", owner_words(out.config), content_digest(settings_files(out.config)), *reachable]
+    return ["run_supervisor", owner_words(out.config), settings_digest(out.config), *reachable]
+
+
+def _make_account(out: OutgoingStep) -> list[str]:
+    address, port = out.config.ssh_endpoint_on_nodes(out.step.node)
+    may_fall_back = yes_or_no(out.config.prepare.sudo_without_password is not False)
+    return ["make_account", owner_words(out.config), address, str(port), out.config.ssh.user, may_fall_back]
+
+
+def _user_of(login: NodeLogin) -> str:
+    return PLACES["NODE_ACCOUNT"] if login.has_account else login.user
 
 
 def _admit_nodes(out: OutgoingStep) -> list[str]:
@@ -44,13 +55,13 @@ def _admit_nodes(out: OutgoingStep) -> list[str]:
     hosts = (
         f"{one.addresses[0] if one.port == 22 else f'[{one.addresses[0]}]:{one.port}'} {one.host_key}" for one in logins
     )
-    peers = (f"{one.node} {one.user} {one.addresses[0]} {one.port}" for one in logins)
+    peers = (f"{one.node} {_user_of(one)} {one.addresses[0]} {one.port}" for one in logins)
     keys = (word for one in logins if one.public_key for word in (one.public_key, " ".join(one.addresses)))
     return [
         "admit_nodes",
         owner_words(out.config),
-        logins_digest(logins),
-        out.config.ssh.user,
+        admission_digest(logins),
+        next(_user_of(one) for one in logins if one.node == out.step.node),
         "\n".join(hosts),
         "\n".join(peers),
         *keys,
@@ -59,6 +70,7 @@ def _admit_nodes(out: OutgoingStep) -> list[str]:
 
 SCRIPTS = ("abilities/installation/steps.sh",)
 CALLS = {
+    kinds.MAKE_ACCOUNT: StepCall(_make_account, ("abilities/preparation/sudo_rule.sh", *SCRIPTS)),
     kinds.COPY_PROGRAM: StepCall(
         _copy_program, SCRIPTS, lambda out: to_thread.run_sync(program_archive, out.config, out.node)
     ),

@@ -69,6 +69,46 @@ remove_versions() { # KEPT: the others go as soon as nothing runs from them
 	done
 }
 
+# -- the account ---------------------------------------------------------------------------------------------------------
+
+# After preparation/sudo_rule.sh. `AllowUsers`, PAM or sudoers may keep a new account out, which only a login shows.
+make_account() { # OWNER ADDRESS PORT USER yes|no: with yes, the nodes then use the login of USER if its sudo needs no password
+	local said home keys_target
+	note owner "$1" && rm -f $ON_NODE/account || return
+	getent passwd $NODE_ACCOUNT >/dev/null ||
+		useradd --system --user-group --home-dir $ACCOUNT_HOME --shell /bin/sh --password '*' $NODE_ACCOUNT || return
+	is_our_account || { printf 'the name %s belongs to another account. Rename that one\n' $NODE_ACCOUNT; return 1; }
+	install -d -m 700 -o $NODE_ACCOUNT $ACCOUNT_HOME $ACCOUNT_HOME/.ssh || return
+	! { have selinuxenabled && selinuxenabled; } || chcon -t ssh_home_t $ACCOUNT_HOME/.ssh || return
+	printf '%s ALL=(root) NOPASSWD: ALL\n' $NODE_ACCOUNT | replace_sudo_rules $ACCOUNT_SUDO_RULE || return
+	if said=$(try_account "$2" "$3" 2>&1); then env sync -f /etc && note account "made $4"; return; fi
+	if [ "$5" = yes ] && runuser -u "$4" -- sudo -k -n true 2>/dev/null; then remove_account && note account refused; return; fi
+	printf '%s cannot log in at %s, port %s, and use sudo: %s. ' $NODE_ACCOUNT "$2" "$3" "$said"
+	printf 'If sshd_config has AllowUsers or AllowGroups, add %s there, and reload sshd\n' $NODE_ACCOUNT
+	return 1
+}
+
+is_our_account() { [ "$(getent passwd $NODE_ACCOUNT | cut -d : -f 6)" = $ACCOUNT_HOME ]; }
+
+try_account() { # ADDRESS PORT: of this node, with a key that is used once. The keys that the nodes have work from now on
+	local key="$ON_NODE/trial-key" lines='' code
+	have ssh || return 0 # a node without storage needs none
+	[ ! -r $ON_NODE/authorized ] || lines="$(cat $ON_NODE/authorized)
+"
+	rm -f "$key" "$key.pub" && ssh-keygen -q -t ed25519 -N '' -C "$KEY_MARK:$(uname -n)" -f "$key" || return
+	authorize $NODE_ACCOUNT "${lines}restrict $(cat "$key.pub")
+" && ssh -n -F /dev/null -i "$key" -o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=no -o LogLevel=ERROR \
+		-o BatchMode=yes -o ConnectTimeout=60 -p "$2" -l $NODE_ACCOUNT "$1" 'sudo -n true'
+	code=$?
+	rm -f "$key" "$key.pub"
+	authorize $NODE_ACCOUNT "$lines" && return $code
+}
+
+remove_account() { # a command that has logged in with it leaves it, without keys
+	is_our_account && [ "${SUDO_USER:-}" != $NODE_ACCOUNT ] || return 0
+	rm -rf $ACCOUNT_SUDO_RULE $ACCOUNT_HOME && userdel --force $NODE_ACCOUNT
+}
+
 # -- the keys ------------------------------------------------------------------------------------------------------------
 
 # Several machines can share one authorized_keys, as on Proxmox or NFS. So each node marks its lines with its own name.
@@ -86,11 +126,16 @@ admit_nodes() { # OWNER DIGEST USER KNOWN-HOSTS PEERS [KEY ADDRESSES]...
 "
 		shift 2
 	done
-	[ ! -r $ON_NODE/user ] || [ "$(cat $ON_NODE/user)" = "$login" ] || authorize "$(cat $ON_NODE/user)" '' || return
+	[ ! -r $ON_NODE/user ] || [ "$(cat $ON_NODE/user)" = "$login" ] || withdraw_keys || return
+	[ ! -r $ON_NODE/peers ] || [ "$(cat $ON_NODE/peers)" = "$new_peers" ] || rm -f $ON_NODE/settings # the supervisor reads them at its start
 	note user "$login" && authorize "$login" "$lines" && note peers "$new_peers" || return
 	note keys-file "$login
 $home/.ssh/authorized_keys
 $keys_target" && note authorized "$lines" && note admits "$admits"
+}
+
+withdraw_keys() { # from the account that has them, unless that is gone
+	[ ! -r $ON_NODE/user ] || ! getent passwd "$(cat $ON_NODE/user)" >/dev/null || authorize "$(cat $ON_NODE/user)" ''
 }
 
 numbers_of_host() { getent ahosts "$1" | while read -r found kind _; do [ "$kind" != STREAM ] || echo "$found"; done; }
@@ -176,7 +221,7 @@ remove_guard_of_versions() {
 remove_supervisor() { # its journal stays
 	remove_guard_of_versions || return
 	remove_unit "$SUPERVISOR_UNIT" && remove_unit "$STEPS_UNIT" || return
-	[ ! -r $ON_NODE/user ] || authorize "$(cat $ON_NODE/user)" '' || return
+	withdraw_keys && remove_account || return
 	[ "$(readlink "$PROGRAM_LINK")" != $PROGRAMS/orchestrate ] || rm "$PROGRAM_LINK"
 	rm -rf $PROGRAMS/orchestrate $SENT_ALARMS_FILE $TICKET_FILE.* $REHEARSAL_FILE $REHEARSAL_WANTED_FILE $RESERVE_DIR $SERVED_WITH_DIR
 	remove_versions ''

@@ -53,7 +53,6 @@ class Hardware:
 
     node: str
     login: str
-    sudo_asks: bool
     disks: tuple[FoundDisk, ...]
     volume_groups: tuple[str, ...]
     addresses: tuple[FoundAddress, ...]
@@ -91,7 +90,6 @@ def parse_hardware(node: str, said: OutputSections) -> Hardware:
     return Hardware(
         node,
         said.get("login") or "root",
-        bool(said.get("sudo")),
         tuple(starmap(found_disk, rows("disks", r"^(\S+)\t([1-9]\d*)\t(\d+)\t(.*)\t(.*)$"))),
         tuple((said.get("groups") or "").split()),
         tuple(

@@ -71,7 +71,6 @@ look_cards() { # FOLDER: of the kernel's network devices
 look_hardware() {
 	look_node
 	say login; printf '%s\n' "${SUDO_USER:-$(id -un)}"
-	say sudo; if sudo_asks; then echo asks; fi
 	say disks
 	whole_disks | while read -r device bytes sector; do
 		printf '%s\t' "$device" "$bytes" "$sector" "$(udevadm info -r -q symlink "$device" 2>/dev/null)"

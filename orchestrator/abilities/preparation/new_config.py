@@ -14,6 +14,7 @@ from orchestrator.abilities.preparation.hardware import FoundDisk, Hardware, Net
 from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS, USUAL_ADMINS
 from orchestrator.config.stack_sections import server_name_from
 from orchestrator.drbd.adopt.generate_config import SshDestination
+from orchestrator.text.node_parts import PLACES
 from orchestrator.text.write_toml import toml_key, toml_value
 from states.abilities.preparation.plan import EXTENT_KIB, new_volume_kib
 from states.abilities.versions.layout import LEAST_DISK_KIB
@@ -96,14 +97,14 @@ def default_name(nodes: list[str]) -> str:
 def render_new_pair(pair: NewPair) -> str:
     """Return the text of the new pair's cluster.toml."""
     disks = {f"disks.{toml_key(node)}": disk.stable_name for node, disk in pair.disks.items()}
-    asks, witness = any(one.sudo_asks for one in pair.servers), pair.protection.witness
+    witness = pair.protection.witness
     tables = [
         "# Written by `orchestrate init`. All keys: orchestrate explain configuration\n",
         _table("cluster", name=pair.name),
         _table("ssh", user=pair.servers[0].login),
         *(_node_table(pair, one) for one in pair.servers),
         *([_table("witness", address=witness.host, user=witness.user, port=witness.port)] if witness else []),
-        _table("prepare", packages=True, sudo_without_password=asks, **disks),
+        _table("prepare", packages=True, **disks),
         *(_tables_if_both_serve(pair) if pair.both_serve else _tables_if_one_serves(pair)),
         *([_table("versions")] if pair.has_versions else []),
         _table("supervise", on_nodes=True, verify_days=30),
@@ -222,7 +223,7 @@ def remarks_on(pair: NewPair) -> Iterator[str]:
         yield "The second server begins to serve when the first copy has ended. Until then the other one has both addresses."
     if pair.both_serve and any(one.is_virtual for one in pair.servers):
         yield "A virtual server can stall, so the file lets the servers wait longer before they switch each other off."
-    if any(one.sudo_asks for one in pair.servers):
-        yield f"`up` will let {pair.servers[0].login} use sudo without a password, so that the servers can look after each other."
+    if pair.servers[0].login != "root":
+        yield f"`up` will make the account {PLACES['NODE_ACCOUNT']}, with sudo, with which the servers log in to each other."
     if not pair.protection.bmcs and not pair.protection.witness:
         yield "Without BMCs or a witness, a server takes over only after you have confirmed that the other one is off."

@@ -23,9 +23,10 @@ class PrepareSection:
     overwrites the disk.** A disk with partitions or a signature is refused. The volume is as large as that of the other
     node. On a new pair it takes four fifths of the smaller disk, or 99 % for a GFS2 without `[versions]`. With them, it lies
     in a thin pool. Values: table: node to path."""
-    sudo_without_password: bool = False
-    """Let the user of `[ssh]` run every command through `sudo` without a password, as `on_nodes` needs it. The line
-    stays in `/etc/sudoers.d/orchestrate` until you remove it. Values: boolean."""
+    sudo_without_password: bool | None = None
+    """`true`: let the user of `[ssh]` run every command through `sudo` without a password, by a line in
+    `/etc/sudoers.d/orchestrate`. [The nodes do not need that](../start/access.md#the-nodes-own-account). `false`: remove
+    that line. Values: boolean."""
 
     def problems(self, volumes: Mapping[str, str]) -> Iterator[str]:
         """Yield the mistakes in `disks`. `volumes`: the first resource's disk on each node with storage."""

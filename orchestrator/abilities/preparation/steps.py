@@ -8,7 +8,12 @@ from orchestrator.drbd.step_call import StepCall
 from states.abilities.preparation import steps as kinds
 from states.model.distributions import DISCOVERY_UNITS, SAMBA_UNITS, all_unit_names
 
-SCRIPTS = ("abilities/growth/steps.sh", "abilities/preparation/look.sh", "abilities/preparation/steps.sh")
+SCRIPTS = (
+    "abilities/growth/steps.sh",
+    "abilities/preparation/look.sh",
+    "abilities/preparation/sudo_rule.sh",
+    "abilities/preparation/steps.sh",
+)
 NOT_STARTED_UNITS = (
     *all_unit_names("corosync", "dlm", "lvmlockd", "ctdb"),
     "lvmlocks",

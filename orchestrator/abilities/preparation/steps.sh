@@ -79,13 +79,6 @@ without_starting() { # NEW-UNITS COMMAND...
 	return $code
 }
 
-allow_sudo() { # USER: sudo ignores a file with a dot in its name, so the new one is checked before it counts
-	local rules
-	rules=/etc/sudoers.d/orchestrate
-	{ [ ! -e $rules ] || copy $rules; printf '"%s" ALL=(root) NOPASSWD: ALL\n' "$1"; } >$rules.new &&
-		chmod 440 $rules.new && visudo -cqf $rules.new && sync $rules.new && mv $rules.new $rules && sync ${rules%/*}
-}
-
 make_volume() { # DISK GROUP NAME KIB [POOL-KIB METADATA-KIB CHUNK-KIB]: the volume gets its name only when it is blank
 	local used
 	if ! is_unfinished "$1" "$2"; then

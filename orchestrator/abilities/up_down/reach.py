@@ -19,6 +19,7 @@ from orchestrator.abilities.installation.in_force import (
 )
 from orchestrator.abilities.preparation.run import prepare_servers
 from orchestrator.abilities.preparation.section import PrepareSection
+from orchestrator.abilities.preparation.sudo_rule import find_sudo_rules
 from orchestrator.abilities.rehearsal.request import nodes_to_rehearse, rehearse_now
 from orchestrator.abilities.symptoms.addresses import find_taken_addresses
 from orchestrator.abilities.up_down.introduction import Introduction
@@ -177,6 +178,8 @@ async def _finish_up(remote: NodeScriptRunner, facts: ClusterFacts, now: float) 
     unfinished = await finish_shares(remote.config, remote.transport, facts)
     unfinished += await install_cache_limit(remote.config, remote.transport, facts)
     unfinished += await hold_back_updates(remote.config, remote.transport, facts)
+    if remote.config.prepare.sudo_without_password is not False:  # else `up` ends with their removal
+        unfinished += await find_sudo_rules(remote.config, remote.transport, facts)
     shares = await find_refusing_shares(remote.config, remote.transport, facts)
     refusing = (one for one in shares if one.kind is SHARE_REFUSES)
     leaking = await find_leaking_kernels(Question(remote, facts, now))

@@ -10,6 +10,7 @@ import anyio
 
 from orchestrator.abilities.backup.nodes import nodes_with
 from orchestrator.abilities.backup.restore import restore_backup
+from orchestrator.abilities.preparation.sudo_rule import remove_sudo_rules
 from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.abilities.up_down.reach import reach_goal, run_to_goal
 from orchestrator.abilities.up_down.restart import roll
@@ -25,7 +26,7 @@ from states.abilities.versions.layout import BackingVolume, describe_conversion
 from states.abilities.versions.problems import CONVERT
 from states.health.resync_summary import running_resyncs
 from states.model.fast_evolve import evolve
-from states.model.goal import Goal, Refused
+from states.model.goal import Goal, GoalReached, Refused
 from states.model.job import JobKind
 from states.model.remedy import Advice
 from states.model.state_enums import Direction
@@ -64,7 +65,16 @@ def bring_up(typed: Invocation, goal: Goal, owner: Owner, *, waits: bool, conver
         outcome = _upgrade_running_nodes(typed, goal, outcome)
     if not goal.degraded and typed.config.versions is not None:
         outcome = _convert_volumes(typed, outcome, owner, agreed=converts)
+    if not goal.degraded and typed.config.prepare.sudo_without_password is False:
+        outcome = anyio.run(_end_sudo_without_password, typed, outcome)
     return outcome
+
+
+async def _end_sudo_without_password(typed: Invocation, outcome: RunOutcome) -> RunOutcome:
+    """It comes last, because this command may be root through that rule."""
+    async with typed.connect() as remote:
+        warnings = await remove_sudo_rules(typed.config, remote.transport, outcome.facts)
+    return outcome._replace(reached=GoalReached((*outcome.reached.warnings, *warnings)))
 
 
 async def _rebuild(typed: Invocation, goal: Goal, owner: Owner) -> None:

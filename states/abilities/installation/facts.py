@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from enum import Enum
 
-from attrs import frozen
+from attrs import field, frozen
 
 from states.abilities.rehearsal.facts import Rehearsal
 
@@ -22,7 +22,8 @@ class Installed(Enum):
 @frozen
 class NodeLogin:
     """How a supervisor on a node logs in to this node. `addresses`: first the one for SSH, then the others that it may
-    come from. `public_key`: this node's own; "" if it has none."""
+    come from. `public_key`: this node's own; "" if it has none. `has_account`: the nodes' own account
+    takes the place of `user`, which is the owner's."""
 
     node: str
     user: str
@@ -30,6 +31,7 @@ class NodeLogin:
     port: int
     host_key: str
     public_key: str
+    has_account: bool = field(default=False, repr=False)  # it is no part of `logins_digest`
 
 
 @frozen
@@ -58,7 +60,7 @@ class RebootNote:
 @frozen
 class Installation:
     """What `up` has installed on one node. `cluster`, `resources`: those of the cluster.toml that it was installed for;
-    empty if nothing is there. `admits`: the `logins_digest` of the keys that this node has. `lacks`: programs that are
+    empty if nothing is there. `admits`: the `admission_digest` of the keys that this node has. `lacks`: programs that are
     needed, and missing."""
 
     cluster: str = ""
@@ -79,8 +81,14 @@ class Installation:
     rehearsal: Rehearsal | None = None  # None if its supervisor makes none
     program_digest: str = ""  # of the program that it has
     supervisor_pid: str = ""
+    needs_account: bool = False  # the nodes' own account is to be made
 
 
 def logins_digest(logins: Iterable[NodeLogin]) -> str:
     """A short name for the keys and addresses of all nodes."""
     return hashlib.sha256(repr(sorted(logins, key=lambda one: one.node)).encode()).hexdigest()[:16]
+
+
+def admission_digest(logins: Sequence[NodeLogin]) -> str:
+    """The same with the accounts that the nodes use. Those are nothing to a witness."""
+    return "+".join((logins_digest(logins), *sorted(one.node for one in logins if one.has_account)))

@@ -8,7 +8,7 @@ from typing import Any
 
 from attrs import frozen
 
-from states.abilities.installation.facts import Installation, Installed, NodeLogin, logins_digest
+from states.abilities.installation.facts import Installation, Installed, NodeLogin, admission_digest, logins_digest
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal
@@ -32,6 +32,13 @@ def node_logins(facts: ClusterFacts) -> list[NodeLogin]:
     return [one.installation.login for one in facts.nodes if one.installation and one.installation.login]
 
 
+def needs_owners_login(facts: ClusterFacts) -> bool:
+    """Whether a node may still log in to another one as the owner."""
+    logins = node_logins(facts)
+    admitted = {node.installation.admits if node.installation else "" for node in facts.nodes}
+    return admitted != {admission_digest(logins)} or any(one.user != "root" and not one.has_account for one in logins)
+
+
 def _installed(planned: PlannedStep, **changes: Any) -> ClusterFacts:
     cluster = planned.step.arguments(ForCluster).name
     return planned.with_node(
@@ -45,17 +52,23 @@ def _after_copy(planned: PlannedStep) -> ClusterFacts:
     return _installed(planned, program=Installed.SAME, settings=Installed.OTHER, login=keyed, python_gone="")
 
 
+def _after_account(planned: PlannedStep) -> ClusterFacts:
+    login = (planned.node.installation or Installation()).login
+    return _installed(planned, needs_account=False, login=login and evolve(login, has_account=True))
+
+
 def _after_removal(planned: PlannedStep) -> ClusterFacts:
     found = planned.node.installation or Installation()
     return planned.with_node(installation=Installation(found.cluster, found.resources, hand_over=found.hand_over))
 
 
 installing_kind = partial(StepKind, acts_on=NONE, installs=True, takes=ForCluster, stage="Setting up the supervisors")
+MAKE_ACCOUNT = installing_kind("make-account", 180, effect=_after_account)
 COPY_PROGRAM = installing_kind("copy-program", 300, effect=_after_copy)  # Python compiles it on the node
 ADMIT_NODES = installing_kind(
     "exchange-keys",
     60,
-    effect=lambda planned: _installed(planned, admits=logins_digest(node_logins(planned.facts)), keys_gone_from=""),
+    effect=lambda planned: _installed(planned, admits=admission_digest(node_logins(planned.facts)), keys_gone_from=""),
 )
 RUN_SUPERVISOR = installing_kind(
     "start-supervisor", 300, effect=partial(_installed, settings=Installed.SAME, supervisor_runs=True)
@@ -68,6 +81,7 @@ END_HAND_OVER = installing_kind("remove-hand-over", 120, effect=partial(_install
 class Setup(Enum):
     """The first thing in which a node differs from cluster.toml."""
 
+    NO_ACCOUNT = "NoAccount"
     NO_HAND_OVER = "NoHandOver"
     NO_PROGRAM = "NoProgram"
     COPIED = "Copied"  # it has the program, and a key of its own
@@ -81,6 +95,7 @@ S, US, EACH = Setup, TransitionTrigger.US, OnNodes.EACH
 
 # fmt: off
 TABLE = (
+    Row("make_account",      S.NO_ACCOUNT,          S.NO_HAND_OVER,       US, MAKE_ACCOUNT,   EACH, because="the nodes log in to each other with an account of their own"),
     Row("install_hand_over", S.NO_HAND_OVER,        S.NO_PROGRAM,         US, ARM_HAND_OVER,  EACH, because="a reboot is to stop everything in order"),
     Row("copy_program",      S.NO_PROGRAM,          S.COPIED,             US, COPY_PROGRAM,   EACH, because="the node is to run this version of `orchestrate`"),
     Row("exchange_keys",     S.COPIED,              S.ADMITTED,           US, ADMIT_NODES,    EACH, because="each supervisor logs in to every node"),
@@ -95,6 +110,8 @@ def setup_state(goal: Goal, facts: ClusterFacts, name: str, found: Installation)
     """Return the first thing in which a node's installation differs from cluster.toml. A node without storage only
     admits the others. Nothing of another cluster is removed."""
     stores = name in goal.resources[0].nodes
+    if found.needs_account:
+        return S.NO_ACCOUNT
     if goal.hand_over and stores and (found.hand_over is not Installed.SAME or found.cluster != goal.cluster):
         return S.NO_HAND_OVER
     if goal.on_nodes:
@@ -109,10 +126,12 @@ def setup_state(goal: Goal, facts: ClusterFacts, name: str, found: Installation)
 def _supervisor_state(goal: Goal, facts: ClusterFacts, found: Installation, *, stores: bool) -> Setup:
     if stores and (found.program is not Installed.SAME or found.login is None or not found.login.public_key):
         return S.NO_PROGRAM
-    digest = digest_if_all_logins_known(goal, facts)
+    seen = [node.installation or Installation() for node in facts.nodes if node.reachable]
+    if any(one.needs_account for one in seen):
+        return S.AS_WISHED  # until that node's login is known
+    digest = digest_if_all_logins_known(goal, facts) and admission_digest(node_logins(facts))
     if digest and found.admits != digest:
         return S.COPIED
-    seen = [node.installation or Installation() for node in facts.nodes if node.reachable]
     # while a node is off, the keys stay as they are
     admitted = all(one.admits == digest if digest else one.admits for one in seen)
     current = found.settings is Installed.SAME and found.supervisor_runs

@@ -83,7 +83,7 @@ P, US, EACH = Preparation, TransitionTrigger.US, OnNodes.EACH
 # fmt: off
 TABLE = (
     Row("install_packages", P.NO_PACKAGES, P.SUDO_ASKS, US, INSTALL_PACKAGES, EACH, because="these are missing: {packages}"),
-    Row("allow_sudo",       P.SUDO_ASKS,   P.NO_VOLUME, US, ALLOW_SUDO,       EACH, because="the other node logs in as {user}, and cannot type a password"),
+    Row("allow_sudo",       P.SUDO_ASKS,   P.NO_VOLUME, US, ALLOW_SUDO,       EACH, because="cluster.toml says that {user} is to need no password"),
     Row("make_volume",      P.NO_VOLUME,   P.PREPARED,  US, MAKE_VOLUME,      EACH, because="{disk} {contents}, and gets {volume} with {size}"),
 )
 # fmt: on
