@@ -18,19 +18,26 @@ sessions() { # connections that are established to port 445 (hexadecimal 01BD): 
 	grep -shc ': [0-9A-F]*:01BD [0-9A-F:]* 01 ' /proc/net/tcp /proc/net/tcp6
 }
 
-shares_below() { # MOUNT...: of what `testparm -s` prints the shares in these file systems, each with its modules: SHARE|MODULES
-	share='' where='' modules='' every=''
+shares_below() { each_share_below print_share_and_modules "$@"; } # MOUNT...: SHARE|MODULES
+print_share_and_modules() { printf '%s|%s\n' "$share" "$modules"; }
+
+# FUNCTION MOUNT...: called for each share in these file systems, of what `testparm -s` prints. It gets $share, $modules, and as $options the lines with a colon.
+each_share_below() {
+	local for_share="$1" share='' where='' modules='' every='' options='' line
+	shift
 	while IFS= read -r line; do
 		case $line in
-		'['*']') in_mounts "$@"; share=${line#?} where='' modules=$every; share=${share%?} ;;
+		'['*']') ! is_in_mounts "$@" || "$for_share"; share=${line#?} where='' modules=$every options=''; share=${share%?} ;;
 		'	path = '*) where=${line#*= } ;;
 		'	vfs objects = '*) modules=${line#*= }; [ "$share" != global ] || every=$modules ;;
+		*) case ${line%%=*} in *:*) options="$options$line
+" ;; esac ;;
 		esac
 	done
-	in_mounts "$@"
+	! is_in_mounts "$@" || "$for_share"
 }
-in_mounts() {
-	for mount; do
-		case $where/ in "$mount"/*) printf '%s|%s\n' "$share" "$modules"; return ;; esac
-	done
+is_in_mounts() { # MOUNT...: reads $where
+	local mount
+	for mount; do case $where/ in "$mount"/*) return 0 ;; esac; done
+	return 1
 }

@@ -4,7 +4,7 @@
 # needs the modules whose options it has. But `vfs objects` is one list, the last one written. So each share that lacks a module gets a list
 # of its own, with all that it has by smb.conf.
 share_modules() {
-	local plain shown options wanted
+	local plain shown needs_fileid=''
 	plain=$1.plain; shift
 	grep -v 'vfs objects = fileid$' "$SHARES" >"$SHARES.plain"
 	{ grep -v 'include = /etc/samba/orchestrate[.]' "$conf"; printf '\n[global]\n\tinclude = %s.plain\n' "$SHARES"; } >"$plain"
@@ -17,21 +17,16 @@ share_modules() {
 		return 1 ;;
 	esac
 	printf '# written by orchestrate whenever it starts smbd: our modules around those that smb.conf gives to each share\n'
-	printf '%s\n' "$shown" | shares_below "$@" | while IFS='|' read -r share modules; do
-		options=$(printf '%s\n' "$shown" | options_of_modules "$share") wanted=$modules
-		case $options in *'full_audit:prefix = '*'orchestrate|'*) has_module "$wanted" full_audit || wanted="full_audit $wanted" ;; esac
-		case $options in *'syncops:onmeta = no'*) has_module "$wanted" syncops || wanted="${wanted% } syncops" ;; esac
-		has_module "$wanted" fileid || ! grep -q 'clustering = yes$' "$SHARES" || wanted="fileid $wanted"
-		[ "$wanted" = "$modules" ] || printf '\n[%s]\n\tvfs objects = %s\n%s' "$share" "${wanted% }" "${options:+$options
-}"
-	done
+	! grep -q 'clustering = yes$' "$SHARES" || needs_fileid=yes
+	printf '%s\n' "$shown" | each_share_below add_modules "$@"
 	rm -f "$SHARES.plain" "$plain"
 }
-has_module() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac; } # LIST NAME
-options_of_modules() { # SHARE, of what `testparm -s` prints. Samba forgets a share's options with a colon when its section begins again
-	local line section=''
-	while IFS= read -r line; do
-		case $line in '['*']') section=$line; continue ;; esac
-		case ${line%%=*} in *:*) [ "$section" != "[$1]" ] || printf '%s\n' "$line" ;; esac
-	done
+# As `each_share_below` calls it. Samba forgets a share's options with a colon when its section begins again.
+add_modules() { # reads $needs_fileid
+	local wanted="$modules"
+	case $options in *'full_audit:prefix = '*'orchestrate|'*) has_module "$wanted" full_audit || wanted="full_audit $wanted" ;; esac
+	case $options in *'syncops:onmeta = no'*) has_module "$wanted" syncops || wanted="${wanted% } syncops" ;; esac
+	[ -z "$needs_fileid" ] || has_module "$wanted" fileid || wanted="fileid $wanted"
+	[ "$wanted" = "$modules" ] || printf '\n[%s]\n\tvfs objects = %s\n%s' "$share" "${wanted% }" "$options"
 }
+has_module() { case " $1 " in *" $2 "*) ;; *) return 1 ;; esac; } # LIST NAME
