@@ -65,13 +65,13 @@ def test_one_up_brings_the_gain_and_keeps_the_incident_and_the_audit_log(tmp_pat
         print(f"the client's longest pause: {client.longest:.1f} s")
         assert (client.logins, pair.both(DAEMONS)) == (1, daemons)
         assert len(set(pair.both("drbdsetup show r0 | grep shared-secret").values()) - {""}) == 1
-        day.assert_few_flushes(pair, per_small_file=25, per_mib=5)
         assert "NT_STATUS" in pair.sh(N1, "smbclient -L 10.99.0.50 -U % 2>&1")
         assert (incidents(pair)[0]["is_locked_out"], mount_as_bob(pair)) == (True, False)
         assert pair.run("audit", "--user", "bob", "--json").json()["events"] == events
         run_well(pair, "ransomware", "restore", "--yes")
         run_well(pair, "ransomware", "end")
         assert (documents(pair), mount_as_bob(pair)) == (wanted, True)
+        day.assert_few_flushes(pair, per_small_file=25, per_mib=5)
 
 
 def test_the_nodes_get_their_own_account_and_one_step_ends_the_owners_rule(tmp_path):
