@@ -75,6 +75,7 @@ COMMANDS_BY_JOB = {
             "orchestrator.cli.ransomware",
             "Show what ransomware has damaged, restore it, or end the alarm.",
         ),
+        "fsck": ("orchestrator.cli.fsck", "Check the file system for damage while it is served, or repair it."),
         "rebuild-pool": ("orchestrator.cli.rebuild_pool", "Make a node's failed thin pool again, from the other node."),
         "journal": ("orchestrator.cli.journal", "Show what was done from this machine, and with what result."),
         "support-bundle": (

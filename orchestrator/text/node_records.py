@@ -57,6 +57,8 @@ RECORD_PATHS = {
     "RECOVERED_DIR": f"{STATE}/recovered",  # /RESOURCE: the same afterwards, for people
     "PAUSED_DIR": f"{STATE}/paused",  # /RESOURCE: Pacemaker's name for it; until it is resumed
     "VERIFIED_DIR": f"{STATE}/verified",  # /RESOURCE: start and result of the last verify
+    "DAMAGE_DIR": f"{STATE}/damage",  # /RESOURCE: JSON with what its file system has met; until a check passes
+    "FSCK_LOG_FILE": f"{STATE}/fsck.log",  # all that the last check or repair has said
     # the server room
     "SMART_DIR": f"{RUN}/smart",  # /DISK: JSON with what smartctl has last said of it, and when
     "CLOCK_FILE": f"{RUN}/clock",  # BOOT_TIME while the clock was right, and UPTIME SECONDS of its last error, or 0 0

@@ -5,6 +5,7 @@ from __future__ import annotations
 from states.abilities.backup import table as backup
 from states.abilities.drift import steps as drift
 from states.abilities.drill import table as drill
+from states.abilities.fsck import table as fsck
 from states.abilities.growth import steps as room
 from states.abilities.installation import steps as installation
 from states.abilities.preparation import steps as preparation
@@ -37,6 +38,8 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "backup-restore": backup.FILE_RESTORE,
     "version": versions.VERSION,
     "restore": versions.RESTORE,
+    "fsck": fsck.CHECK,
+    "fsck-repair": fsck.REPAIR,
     "request": requests.TABLE,
     "record": node_record.TABLE,
     "installation": (*installation.TABLE, *enrolment.TABLE),
@@ -44,7 +47,7 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "addresses": addresses.TABLE,
     "node": node.TABLE,
 }
-JOBS = ("rolling", "drill", "backup", "rebuild", "backup-restore", "version", "restore")
+JOBS = ("rolling", "drill", "backup", "rebuild", "backup-restore", "version", "restore", "fsck", "fsck-repair")
 """The tables of long jobs. No plan has their steps."""
 LISTS = frozenset({"record", "preparation", "request"})
 """These are lists of steps: a planner names the state and takes its row, and nothing depends on where the row leads."""

@@ -34,6 +34,8 @@ class JobKind(Enum):
     RESTORE = "restore", "the restore from a version", "versions restore"
     UNDO_DAMAGE = "undo-damage", "the restore after ransomware", "ransomware restore"
     BACKUP_RESTORE = "backup-restore", "the restore from a backup", "backups restore"
+    FSCK = "fsck", "the check of the file system", "fsck"
+    FSCK_REPAIR = "fsck-repair", "the repair of the file system", "fsck --repair"
     PUT_BACK = "put-back", "the job that puts saved files back", "splitbrain put-back"
 
     def __new__(cls, value: str, words: str = "", command: str = "") -> JobKind:

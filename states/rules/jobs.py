@@ -9,8 +9,9 @@ from attrs import evolve, frozen
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, WantedResource
 from states.model.job import NIGHTLY_SUFFIX, RESTORING_KINDS, ROLLING_KINDS, Job, JobKind, JobRecord
+from states.model.profiles import NO_STACK
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_decision, orchestrate_command
-from states.model.state_enums import Direction, DiskState, Role
+from states.model.state_enums import Direction, DiskState, Layer, Role
 from states.rules.backup import refuse_backup
 from states.rules.doubted_disk import REASON_BY_RECORD
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
@@ -34,16 +35,17 @@ class PairChange(Enum):
 
 AskedWork = Job | JobKind | PairChange
 _NEEDS_BOTH_NODES: set[Enum] = {*(set(JobKind) - {JobKind.VERSION}), PairChange.START, PairChange.STOP}
-_NEEDS_ITS_MOUNT: set[Enum] = {*ROLLING_KINDS, JobKind.DRILL, JobKind.REBUILD, PairChange.STOP}
+_NEEDS_ITS_MOUNT: set[Enum] = {*ROLLING_KINDS, JobKind.DRILL, JobKind.REBUILD, JobKind.FSCK_REPAIR, PairChange.STOP}
 _READS_A_VERSION: set[Enum] = {*_NEEDS_ITS_MOUNT, PairChange.DELETE_VERSIONS}
 _HAS_A_SNAPSHOT = {JobKind.CONVERSION, JobKind.REBUILD}
 EXCLUDED: dict[JobKind, set[Enum]] = {
-    **dict.fromkeys((*ROLLING_KINDS, JobKind.DRILL, JobKind.REBUILD), _NEEDS_BOTH_NODES),
+    **dict.fromkeys((*ROLLING_KINDS, JobKind.DRILL, JobKind.REBUILD, JobKind.FSCK_REPAIR), _NEEDS_BOTH_NODES),
     **dict.fromkeys((JobKind.RESTORE, JobKind.UNDO_DAMAGE), _READS_A_VERSION),
     JobKind.BACKUP_RESTORE: {*_NEEDS_ITS_MOUNT},
     JobKind.PUT_BACK: {*_NEEDS_ITS_MOUNT},
     JobKind.BACKUP: {*_HAS_A_SNAPSHOT},
     JobKind.OWN_BACKUP: {*_HAS_A_SNAPSHOT},
+    JobKind.FSCK: {*_HAS_A_SNAPSHOT},
     JobKind.VERSION: set(),
 }
 """What may not begin while a job runs, beside another job with the same record. A backup can last for days, and is
@@ -231,6 +233,14 @@ def _refuse_writes_on_secondary(asked: RuleContext) -> tuple[str, Advice] | None
     return None if role is Role.PRIMARY else (seen, SEE_WHAT_RUNS)
 
 
+def _refuse_repair_while_mounted(asked: RuleContext) -> tuple[str, Advice] | None:
+    layers = (asked.goal.stack or NO_STACK).layers_on_resource(asked.step.resource)
+    for mount, node in ((one, node) for one in layers if one.spec.name == "mount" for node in asked.wanted.nodes):
+        if (state := asked.facts.node(node).layer(mount.name).state) is not Layer.DOWN:
+            return f"the {mount.name} on {node} is {state.value}", SEE_WHAT_RUNS
+    return None
+
+
 def _refuse_crash_of_only_copy(asked: RuleContext) -> tuple[str, Advice] | None:
     seen = f"the copies of {asked.step.resource} are not both connected and UpToDate"
     return None if asked.resource_pair.is_connected_and_in_sync else (seen, SEE_WHAT_RUNS)
@@ -265,5 +275,6 @@ RULES = (
     SafetyRule("stopped-for-work", _refuse_work_on_running_node),
     SafetyRule("backup-of-a-whole-copy", _refuse_snapshot_of_lacking_copy),
     SafetyRule("write-where-primary", _refuse_writes_on_secondary),
+    SafetyRule("unmounted-for-repair", _refuse_repair_while_mounted),
     SafetyRule("crash-beside-a-copy", _refuse_crash_of_only_copy),
 )

@@ -55,8 +55,8 @@ def on_pair(tmp_path):
 @pytest.mark.parametrize(
     ("logged", "tool"),
     [
-        ("EXT4-fs (drbd1): group descriptors corrupted!", "e2fsck -f /dev/drbd1"),
-        ("XFS (drbd1): Unmount and run xfs_repair", "xfs_repair -n /dev/drbd1"),
+        ("EXT4-fs (drbd1): group descriptors corrupted!", "orchestrate fsck --repair"),
+        ("XFS (drbd1): Unmount and run xfs_repair", "orchestrate fsck --repair"),
         ("ext4: Unknown parameter 'notime'", "`options`"),
         ("newfs: it's a message that $(nobody) knows", "journalctl"),
     ],
@@ -134,7 +134,18 @@ def test_errors_of_a_mounted_file_system_count_until_it_is_checked(on_pair):
         files.live["/sys/fs/xfs/drbd1/stats"] = lambda: ""
         pair.log(0, "XFS (drbd1): Metadata corruption detected at xfs_dinode_verify")
         assert await pair.symptoms() == ["file-system-errors"]
-        pair.log(0, "XFS (drbd1): Mounting V5 Filesystem", "XFS (drbd10): Metadata corruption detected")
+        pair.log(0, "XFS (drbd1): Mounting V5 Filesystem")
+        assert (await pair.type("status"))["advice"]["argv"][-2:] == ["fsck", "r0"]
+        pair.scene.world.power_off(0)
+        assert await pair.symptoms() == ["file-system-errors"]
+
+    on_pair(act)
+
+
+def test_the_damage_of_another_device_is_no_alarm(on_pair):
+    async def act(pair):
+        pair.machines[0].files.live["/sys/fs/xfs/drbd1/stats"] = lambda: ""
+        pair.log(0, "XFS (drbd10): Metadata corruption detected")
         assert await pair.symptoms() == []
 
     on_pair(act)

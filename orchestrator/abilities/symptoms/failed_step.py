@@ -10,13 +10,10 @@ from attrs import asdict, evolve, fields_dict
 
 from orchestrator.abilities.symptoms.ask import ask_node
 from orchestrator.abilities.symptoms.kernel_lines import lines_of_last, parse_kernel_lines
-from orchestrator.config import Config
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import CommandEffect
 from states.abilities.symptoms.facts import RecordedFailure
 from states.abilities.symptoms.failed_step import StepFailed, task_after_failure
-from states.model.goal import Step
-from states.model.layer_id import layer_id
 from states.model.remedy import task_then_retry_advice
 
 LIMIT_SECONDS = 5.0
@@ -34,7 +31,7 @@ async def explain_and_record_failure(remote: NodeScriptRunner, failed: StepFaile
             answer.ended - began + UPTIME_TICK_SECONDS, parse_kernel_lines(answer.get("kernel") or "")
         )
         said = "\n".join((failed.evidence, *(f"kernel: {line}" for line in lines)))
-        task = task_after_failure(step, said, _device_to_mount(remote.config, step))
+        task = task_after_failure(step, said)
         failed = evolve(failed, evidence=said, remedy=task_then_retry_advice(task))
         layer = "" if step.kind.stops else step.layer
         record = RecordedFailure(step.key, step.description, shorten_for_record(said), task.words, layer)
@@ -61,8 +58,3 @@ def parse_recorded_failures(text: str) -> Iterator[RecordedFailure]:
             yield RecordedFailure(*(str(found[name]) for name in fields_dict(RecordedFailure)))
         except (ValueError, KeyError, TypeError):
             continue
-
-
-def _device_to_mount(config: Config, step: Step) -> str:
-    service = config.service.get(layer_id(step.layer).subject) if step.layer else None
-    return "" if service is None else service.device_to_mount(config.minor_of(service.resource, step.node))

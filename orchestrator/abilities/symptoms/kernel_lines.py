@@ -58,6 +58,12 @@ def last_damage_report(lines: Sequence[Line], device: str) -> str:
     return found
 
 
+def first_withdrawal(lines: Sequence[Line], table: str) -> str:
+    """Why the GFS2 with this lock table has given up; "" if it has not."""
+    gives_up = re.compile(rf"gfs2: fsid={re.escape(table)}\.\w+: (fatal: .*|.*withdraw.*)")
+    return next((found[1] for _, words in lines if (found := gives_up.match(words))), "")
+
+
 def lines_of_last(seconds: float, lines: Sequence[Line]) -> list[str]:
     """What is worth quoting of the end of the log."""
     recent = (words for at, words in lines if at >= lines[-1][0] - seconds and words and not ROUTINE.search(words))

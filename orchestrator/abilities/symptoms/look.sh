@@ -5,10 +5,17 @@ end_symptoms() { read -r uptime _ </proc/uptime; heading end "$uptime"; }
 
 show_node_symptoms() {
 	heading kernel
-	dmesg 2>/dev/null | grep -E 'drbd|dm-[0-9]' | tail -n 2000
+	dmesg 2>/dev/null | grep -E 'drbd|dm-[0-9]|gfs2: fsid=.*(fatal|withdraw)' | tail -n 2000
 	heading failures
 	for record in "$STEP_FAILED_FILE".*; do [ ! -r "$record" ] || cat "$record"; done
+	heading damage
+	for record in "$DAMAGE_DIR"/*; do [ ! -r "$record" ] || cat "$record"; done
 }
+mark_kernel_log() { printf '%s\n' "$1" >/dev/kmsg; } # TEXT
+record_damage() { # RESOURCE TEXT
+	mkdir -p "$DAMAGE_DIR" && printf '%s\n' "$2" >"$DAMAGE_DIR/.$$" && sync "$DAMAGE_DIR/.$$" && mv "$DAMAGE_DIR/.$$" "$DAMAGE_DIR/$1" && sync "$DAMAGE_DIR"
+}
+forget_damage() { mark_kernel_log "$2" && rm -f "$DAMAGE_DIR/$1"; } # RESOURCE MARK
 show_if_virtual() { ! is_installed systemd-detect-virt || ! systemd-detect-virt -q --vm || heading virtual; }
 
 show_file_systems() { # RESOURCE DEVICE: the one that is mounted from this device, and those of the volumes on it

@@ -4,16 +4,25 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
 
 import anyio
 from attrs import evolve, frozen
 
 from orchestrator.abilities.symptoms.addresses import find_taken_addresses
 from orchestrator.abilities.symptoms.ask import ask_node
+from orchestrator.abilities.symptoms.damage import lines_since_passed_check, parse_recorded_damage, record_damage
 from orchestrator.abilities.symptoms.failed_step import parse_recorded_failures
-from orchestrator.abilities.symptoms.kernel_lines import Line, find_breaks, last_damage_report, parse_kernel_lines
+from orchestrator.abilities.symptoms.kernel_lines import (
+    Line,
+    find_breaks,
+    first_withdrawal,
+    last_damage_report,
+    parse_kernel_lines,
+)
 from orchestrator.abilities.symptoms.waiting_writes import find_waiting_writes
 from orchestrator.config import Config
+from orchestrator.errors import StepFailedError
 from orchestrator.file_server.shares.trial import try_shares_on_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.text.output_sections import OutputSections
@@ -65,6 +74,7 @@ async def find_symptoms(
         for name in names:
             group.start_soon(read, name)
         taken = await find_taken_addresses(remote, facts)
+    await _keep_new_damage(remote, seen.values())
     busy = [(node, *volume) for node in names for volume in seen[node].busy]
     for node, waiting in await find_waiting_writes(remote, facts, busy):
         seen[node] = evolve(seen[node], waiting=(*seen[node].waiting, waiting))
@@ -112,13 +122,14 @@ async def read_node_symptoms(
         node,
         breaks,
         tuple(_with_lost_pings(path, address, pings) for path, address in paths.items()),
-        tuple(_file_system_errors(answer, lines)),
+        (*_file_system_errors(answer, lines), *_withdrawals(config, node, lines)),
         tuple(parse_recorded_failures(answer.get("failures") or "")),
         answer.get("virtual") is not None,
         tuple(volume for device, volume in volumes.items() if answer.get(f"busy {device}") is not None),
         has_answered=answer.whole,
         lock_waiters=tuple((int(seconds), name) for seconds, name in WAITER.findall(answer.get("lock-waiters") or "")),
         has_lost_lock_request=answer.get("lost-lock-request") is not None,
+        recorded_damage=tuple(parse_recorded_damage(answer.get("damage") or "")),
     )
 
 
@@ -146,5 +157,23 @@ def _with_lost_pings(path: ReplicationPath, address: str, pings: OutputSections)
 def _file_system_errors(answer: OutputSections, lines: Sequence[Line]) -> Iterator[FileSystemErrors]:
     for resource, device, path, count in (one.groups() for one in map(MOUNTED.fullmatch, answer.found) if one):
         counted = f"errors since its last check: {count}" if int(count) else ""
-        if said := "; ".join(filter(None, (counted, last_damage_report(lines, device)))):
-            yield FileSystemErrors(resource, path, said)
+        logged = last_damage_report(lines_since_passed_check(lines, resource), device)
+        if said := "; ".join(filter(None, (counted, logged))):
+            yield FileSystemErrors(resource, path, said, needs_repair=bool(counted))
+
+
+def _withdrawals(config: Config, node: str, lines: Sequence[Line]) -> Iterator[FileSystemErrors]:
+    for name, one in config.filesystem.items():
+        if why := first_withdrawal(lines_since_passed_check(lines, one.resource), f"{config.cluster.name}:{name}"):
+            yield FileSystemErrors(one.resource, one.mount, f"GFS2 on {node} has withdrawn: {why}")
+
+
+async def _keep_new_damage(remote: NodeScriptRunner, seen: Collection[NodeSymptoms]) -> None:
+    """Record damage on each node, unless the file system itself counts it, or `fsck` could not end that record."""
+    config = remote.config
+    checkable = {one.resource for one in (*config.service.values(), *config.filesystem.values()) if one.mount}
+    met = (one for node in seen for one in node.file_systems if one.resource in checkable and not one.needs_repair)
+    for found in {one.resource: one for one in met}.values():
+        lacking = [one.node for one in seen if found.resource not in {kept.resource for kept in one.recorded_damage}]
+        with suppress(StepFailedError):  # the alarm stands all the same, and the next question tries again
+            await record_damage(remote.transport, lacking, found)

@@ -43,11 +43,13 @@ class ReplicationPath:
 
 @frozen
 class FileSystemErrors:
-    """A mounted file system on a resource has met damage."""
+    """A file system on a resource has met damage. `device`: or its mount point. `needs_repair`: a check cannot pass
+    before fsck has written to it."""
 
     resource: str
     device: str
     said: str
+    needs_repair: bool = False
 
 
 @frozen
@@ -86,3 +88,4 @@ class NodeSymptoms:
     has_answered: bool = True
     lock_waiters: tuple[tuple[int, str], ...] = ()  # seconds and name of each task that waits for a lock of GFS2
     has_lost_lock_request: bool = False
+    recorded_damage: tuple[FileSystemErrors, ...] = ()

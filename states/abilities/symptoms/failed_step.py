@@ -17,8 +17,6 @@ DAMAGE = re.compile(
     r"Structure needs cleaning|Bad message|can't read superblock"
     r"|(?:EXT4-fs|XFS|JBD2|BTRFS|gfs2)\b[^\n]*(?:[Cc]orrupt|xfs_repair|error loading journal|consistency error)"
 )
-CHECKERS = {"EXT4-fs": "e2fsck -f", "XFS": "xfs_repair -n", "BTRFS": "btrfs check --readonly"}
-"""By the name of a file system in the kernel's log."""
 
 
 @frozen
@@ -28,18 +26,14 @@ class StepFailed(Refused):
     step: Step = field(kw_only=True, eq=False)
 
 
-def task_after_failure(step: Step, said: str, device: str = "") -> ManualTask:
-    """What a person has to do before the step can succeed. `device`: the one that the step mounts, if that is known."""
+def task_after_failure(step: Step, said: str) -> ManualTask:
+    """What a person has to do before the step can succeed."""
     if replace := task_if_disk_has_failed(step.kind, step.node, said):
         return replace
     mounts = bool(step.layer) and layer_id(step.layer).kind == "mount" and not step.kind.stops
     words = way_on(said, "")
     if not words and mounts and DAMAGE.search(said):
-        checker = next((f" with `{tool} {device}`" for name, tool in CHECKERS.items() if device and name in said), "")
-        words = (
-            f"check the file system{checker} while that node is Primary, and never on the disk below DRBD. "
-            "Read first: `orchestrate explain fsck`"
-        )
+        words = "repair the file system with `orchestrate fsck --repair`"
     words = words or READ_THE_LOG
     return ManualTask(ManualTaskKind.REPAIR_NODE, f"on {step.node}, {words}", step.node)
 

@@ -21,6 +21,7 @@ from states.model.remedy import (
     advise_decision,
     advise_edit,
     advise_repair,
+    orchestrate_command,
 )
 from states.model.state_enums import DiskState, Layer, Role
 from states.model.usual_errors import way_on
@@ -63,7 +64,7 @@ def symptom_problems(
 ) -> tuple[Problem, ...]:
     """Return the problems that the nodes' symptoms show, the worst first. `verified_ago`: seconds since the last
     complete verify of each resource began."""
-    found = [*_failed_steps(goal, facts, nodes), *_damaged_file_systems(nodes)]
+    found = [*_failed_steps(goal, facts, nodes), *_damaged_file_systems(goal, nodes)]
     found += waiting_lock_problems(goal, facts, nodes)
     for name in (wanted.name for wanted in goal.resources):
         lost = worst_first(_lost_packets(name, nodes))[:1]  # both ends see the same fault
@@ -79,6 +80,7 @@ def next_step_with_symptoms(planned: Advice | None, problems: Sequence[Problem])
     blocking: tuple[ProblemKind, ...] = ()
     if planned is None or (planned.first is not None and planned.first.kind is ManualTaskKind.WAIT):
         blocking = (WRITES_WAIT, LOCKS_WAIT, LARGE_PACKETS_LOST, PACKETS_LOST, SHARE_REFUSES)
+        blocking += (FILE_SYSTEM_ERRORS,) if planned is None else ()
     elif planned.first is None and planned.command == UP:
         blocking = (STEP_FAILED,)
     causes = [one for one in serious if one.kind.comes_first]
@@ -93,7 +95,7 @@ def is_explained_by_maintenance(storage_nodes: Sequence[str], facts: ClusterFact
         return problem.subject.node in kept
     if kept and problem.code == WRITES_WAIT.code:
         return all(facts.node(name).side(problem.about).role is not Role.PRIMARY for name in set(storage_nodes) - kept)
-    return bool(kept) and problem.code not in (ADDRESS_TAKEN.code, LOCKS_WAIT.code)
+    return bool(kept) and problem.code not in (ADDRESS_TAKEN.code, LOCKS_WAIT.code, FILE_SYSTEM_ERRORS.code)
 
 
 def address_taken_problem(service: str, address: str, asker: str, mac: str) -> Problem:
@@ -145,16 +147,21 @@ def _waiting_writes(resource: str, nodes: Sequence[NodeSymptoms], lost: Sequence
         yield Problem(WRITES_WAIT, resource, what, seen + quoted, advice)
 
 
-def _damaged_file_systems(nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
-    for seen in nodes:
-        for one in seen.file_systems:
-            yield Problem(
-                FILE_SYSTEM_ERRORS,
-                SideOf(one.resource, seen.node),
-                f"the file system on {one.device} has recorded errors",
-                one.said,
-                advise_decision("choose a time to check it, because clients are not served meanwhile", "fsck"),
-            )
+def _damaged_file_systems(goal: Goal, nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
+    met = [one for seen in nodes for one in (*seen.file_systems, *seen.recorded_damage)]
+    for name in (wanted.name for wanted in goal.resources):
+        worst = max((one for one in met if one.resource == name), key=lambda one: one.needs_repair, default=None)
+        if worst is None:
+            continue
+        if goal.stack is None or not any(one.spec.name == "mount" for one in goal.stack.layers_on_resource(name)):
+            advice = advise_decision("choose a time to check it, because clients are not served meanwhile", "fsck")
+        elif worst.needs_repair:
+            cost = "No client is served until the repair has ended"
+            advice = Advice("to repair it", orchestrate_command("fsck", "--repair", name), cost=cost)
+        else:
+            advice = Advice("to check it, while clients go on working", orchestrate_command("fsck", name))
+        what = f"the file system at {worst.device} {'is' if worst.needs_repair else 'may be'} damaged"
+        yield Problem(FILE_SYSTEM_ERRORS, name, what, worst.said, advice)
 
 
 def _breaks_within(seconds: float, resource: str, seen: NodeSymptoms) -> list[ConnectionBreak]:

@@ -1,0 +1,58 @@
+"""Which lines of the kernel count as damage, and what a repair stops."""
+
+import pytest
+
+from fixtures.rules import step_violation
+from fixtures.sim.layers.service.serving import ServiceStack, service_config
+from fixtures.sim.layers.stack import SimStack
+from fixtures.sim.layers.stage import play, stack_config
+from fixtures.sim.transport import SimTransport
+from orchestrator.abilities.symptoms.damage import BEGUN, PASSED, lines_since_passed_check
+from orchestrator.abilities.symptoms.kernel_lines import first_withdrawal
+from orchestrator.node.look_at_all import look_at_all_nodes
+from orchestrator.node.script_runner import NodeScriptRunner
+from states.abilities.fsck.plan import goals_without_mounts, node_for_repair
+from states.abilities.fsck.table import RUN_FSCK
+from states.model.goal import Step
+from states.model.state_enums import Direction
+
+FATAL = "gfs2: fsid=nas:files.0: fatal: filesystem consistency error - inode = 4 2345"
+BEGINS, PASSES = BEGUN.format("r0"), PASSED.format("r0")
+
+
+@pytest.mark.parametrize(
+    ("log", "counts"),
+    [
+        ([FATAL], True),
+        (["gfs2: fsid=nas:files.1: about to withdraw this file system"], True),
+        ([FATAL.replace("nas:files", "version17:files")], False),
+        ([FATAL.replace("nas:files", "nas:files2")], False),
+        ([FATAL, BEGINS, PASSES], False),
+        ([FATAL, BEGINS], True),
+        ([BEGINS, FATAL, PASSES], True),
+        ([FATAL, BEGUN.format("r1"), PASSED.format("r1")], True),
+    ],
+)
+def test_a_withdrawal_counts_until_a_later_check_has_passed(log, counts):
+    lines = lines_since_passed_check(list(enumerate(log)), "r0")
+    assert bool(first_withdrawal(lines, "nas:files")) is counts
+
+
+@pytest.mark.parametrize(("config", "stack"), [(stack_config(), SimStack), (service_config(), ServiceStack)])
+def test_fsck_may_write_only_after_both_nodes_have_unmounted(config, stack):
+    goal, nodes = config.build_goal(Direction.UP), config.storage_nodes
+    refusals = []
+
+    async def act(scene):
+        await scene.brought_up()
+        for stop in (None, *goals_without_mounts(goal, "r0", nodes)):
+            assert stop is None or (await scene.operator.go(stop)).code == 0
+            facts = await look_at_all_nodes(
+                NodeScriptRunner(config, SimTransport(scene.world, "looks"), scene.world.now)
+            )
+            step = Step(RUN_FSCK, node_for_repair(facts, "r0", nodes), "r0")
+            refused = step_violation(facts, step, config.wanted_resource_state("r0"), goal)
+            refusals.append(refused and refused.rule)
+
+    play(0, act, config, make=stack)
+    assert refusals == ["unmounted-for-repair", "unmounted-for-repair", None]
