@@ -31,7 +31,7 @@ from orchestrator.abilities.recovery.carry_out import (
     carry_out_recovery,
     why_files_unreadable,
 )
-from orchestrator.abilities.recovery.compare_files import approximate_file_report
+from orchestrator.abilities.recovery.compare_files import approximate_file_report, with_user_names
 from orchestrator.abilities.recovery.discard_consent import OperatorChoice, decide_consents, refuse_if_split_unknown
 from orchestrator.abilities.recovery.file_changes import FileReport
 from orchestrator.abilities.recovery.print_file_report import print_file_table
@@ -334,13 +334,15 @@ async def _list_differing_files(
             if why := why_files_unreadable(goal, facts, one):
                 reports[one.token] = FileReport(victim, survivor, unmapped=(why,))
                 continue
-            compare = partial(approximate_file_report, remote, VictimAndSurvivor(one.resource, victim, survivor))
+            request = VictimAndSurvivor(one.resource, victim, survivor)
+            compare = partial(approximate_file_report, remote, request, is_counted=one.ancestor)
             try:
                 with Journal(journal_path(config), wall_clock) as journal:
                     site = JobSite(remote, journal, SilentProgressListener(), new_holder_and_run_id()[0], wall_clock)
                     step = partial(site.carry_out, COMPARE_FILES, victim, facts, compare)
                     notice = f"comparing the files of {one.resource} on both nodes"
-                    reports[one.token] = await run_with_busy_notice(notice, step, quiet=quiet)
+                    report = await run_with_busy_notice(notice, step, quiet=quiet)
+                    reports[one.token] = await with_user_names(remote, report)
             except StepFailedError as why:  # the rest of the evidence is worth showing all the same
                 unseen = f"no file could be read: {why}"
                 reports[one.token] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))

@@ -15,7 +15,7 @@ from orchestrator.render import colour_of_state, make_console, print_wrapped
 from states.machines.state_tracker import StateChanged
 from states.model.goal import Step
 from states.model.layer_names import plain_label
-from states.model.state_enums import Layer, Resource
+from states.model.state_enums import Layer, Recovery, Resource
 from states.planning.plan import describe_step
 from states.planning.stages import stage_of
 from states.watch.cluster_snapshot import StateTransition
@@ -150,7 +150,7 @@ class ProgressScreen:
         # The table shows the first state of nodes and layers. A person has just read the step that moves a layer.
         repeats_step = self._out.is_terminal and isinstance(after, Layer) and not moved.is_unexpected
         is_news = (before is not None and not repeats_step) or isinstance(after, Resource)
-        if before is not after and is_news and not self._in_stages:
+        if before is not after and is_news and not self._in_stages and not isinstance(after, Recovery):
             self._print_unless_quiet(words + (" (unexpected)" if moved.is_unexpected else ""), colour_of_state(after))
         if after is not Resource.SYNCING:
             self._remove_bar(machine)

@@ -13,6 +13,15 @@ from states.model.layer_names import plain_name
 from states.model.size_format import format_size
 from states.model.state_enums import Role
 
+UNRELATED_NOTE = (
+    "The two disks never belonged together. First make sure that cluster.toml names the right disks. "
+    "The victim's whole disk is overwritten."
+)
+LOST_COUNT_NOTE = (
+    "DRBD no longer knows when the nodes parted, so its amounts may be too low. The files are compared instead, and "
+    "the victim gets a copy of the whole disk."
+)
+
 
 def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO, served: Mapping[str, str]) -> None:
     """Print what happened, each choice with what it would lose, and what to type. `served`: what clients get from each
@@ -31,8 +40,10 @@ def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO, se
         f"{found.resource} is in split brain: both nodes went on alone, and only one node's changes can stay.",
         "bold red",
     )
-    if not found.ancestor:
-        print_wrapped(out, "DRBD no longer knows when the nodes parted, so the amounts may be too low.", "yellow")
+    if found.unrelated:
+        print_wrapped(out, UNRELATED_NOTE, "yellow")
+    elif not found.ancestor:
+        print_wrapped(out, LOST_COUNT_NOTE, "yellow")
     table = Table(padding=(0, 1 if out.width >= WIDE_TERMINAL_COLUMNS else 0))
     for heading in ("node", "role", "disk", "connection", "changed since", "serves"):
         table.add_column(heading, overflow="fold")  # a node's name has to be whole: it is typed next
@@ -137,7 +148,7 @@ def _print_victim_option(found: SplitBrainAssessment, choice: VictimOption, stre
         if choice.loses == 0
         else "it loses its changes, which are saved first"
         + (
-            ". Their amount is known when its disk is up"
+            ". Their amount is known when its disk is up" * found.ancestor
             if choice.loses is None
             else f" (at most {format_size(choice.loses)}{remark})"
         )

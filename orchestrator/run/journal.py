@@ -31,7 +31,7 @@ from orchestrator.durable_files import write_atomically
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import is_other_live_local_holder
 from orchestrator.text.redact import redact_secrets_in_json
-from states.abilities.recovery.steps import DISCARD
+from states.abilities.recovery.steps import DISCARDS
 from states.model.generation_identifiers import Identifiers
 
 Record = dict[str, Any]
@@ -242,7 +242,8 @@ def records_kept_after_rotation(records: Iterable[Record], since: float) -> Iter
             about = kind, *(record.get(name) for name in KEEP_LATEST_BY_KIND[kind])
         elif kind in ("intent", "outcome", "run"):
             about = kind, record["run" if kind == "run" else "op"]
-            if kind != "intent" and record["at"] < since and not record.get("key", "").startswith(DISCARD.value):
+            is_discard = record.get("key", "").startswith(tuple(one.value for one in DISCARDS))
+            if kind != "intent" and record["at"] < since and not is_discard:
                 kept.pop(("intent", record.get("op")), None)
                 continue
         else:

@@ -150,7 +150,7 @@ def _explain_wrong_way_resync(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     reconnect = f"drbdadm disconnect {name}; drbdadm connect --discard-my-data {name}"
     type_next = Advice("", ("sh", "-c", reconnect), old.node, first=None if has_none else save)
     if case.common_drbd_generation is not DrbdGeneration.V9 or not old.attached:
-        type_next = advise_decision(f"give {old.node} a new, blank disk", "unrelated")
+        type_next = advise_decision(f"give {old.node} a new, blank disk", "replacing-a-disk")
     return (
         f"{good.node} is UpToDate and has the good data; {old.node} is Outdated and has to be copied from it. Their "
         "generation identifiers say the opposite, so DRBD refuses to connect",
@@ -182,7 +182,7 @@ def _explain_unrelated_data(case: PairUnderDiagnosis) -> SummaryAndAdvice:
     return (
         f"the disks of {one.node} and {other.node} never belonged together. Usually "
         f"{' or '.join(dict.fromkeys((one.disk_setting, other.disk_setting)))} is wrong, or one disk got new metadata"
-    ), advise_decision("find out which disk has the data", "unrelated")
+    ), evolve(_recover_splitbrain_advice(case), reason="to see the files of both disks")
 
 
 def _explain_connected_but_different(case: PairUnderDiagnosis) -> SummaryAndAdvice:

@@ -80,6 +80,11 @@ def is_older_generation(own: Identifiers, other: Identifiers) -> bool:
     )
 
 
+def is_same_or_newer_generation(own: Identifiers, known: Identifiers) -> bool:
+    """Whether the data of `own` is the generation `known`, or descends from it."""
+    return any(same_generation(known.current, one) for one in (own.current, own.bitmap, *own.history))
+
+
 def last_primary_nodes(sides: Iterable[ResourceOnNode]) -> tuple[str, ...]:
     """The nodes that are Primary, or else were when they lost their power. DRBD forgets that with the next resync."""
     sides = tuple(sides)

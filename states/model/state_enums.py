@@ -133,6 +133,7 @@ class Recovery(Enum):
     SAVED = "Saved"  # what it alone has is saved, and that was verified
     PREDICTED = "Predicted"  # its disk is up, and DRBD would make it the loser and nobody else
     DISCARDING = "Discarding"  # it tries to connect with the flag
+    VICTIM_EMPTIED = "VictimEmptied"  # it has new metadata, so DRBD copies all of the other disk to it
     MET = "Met"  # the two talk, and the manager that was paused can have the resource back
     RESYNCING = "Resyncing"  # the two talk
     VERIFIED = "Verified"  # connected, UpToDate, same identifiers, nothing out of sync

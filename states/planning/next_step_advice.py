@@ -35,7 +35,7 @@ CAUSES_THAT_BLOCK_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.
 """`up` would wait for an event that these causes keep from coming."""
 CAUSES_THAT_FAIL_UP = frozenset({Cause.NO_MODULE, Cause.HANDLER, Cause.NO_DEVICE})
 """`up` would try a step that these causes make fail."""
-SPLIT_BRAIN_CAUSES = frozenset({Cause.SPLIT_BRAIN, Cause.SPLIT_BRAIN_HISTORY})
+SPLIT_BRAIN_CAUSES = frozenset({Cause.SPLIT_BRAIN, Cause.SPLIT_BRAIN_HISTORY, Cause.UNRELATED})
 """`recover-splitbrain` also works on a resource that another program manages."""
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from states.abilities.recovery.steps import FORGET, RECORD_ARCHIVE
 from states.model.goal import Step
 from states.model.layer_id import layer_id
 from states.model.step_kinds import Action
@@ -30,6 +31,7 @@ STAGE_OF_KIND = {
     Action.TAKE_DOWN: REPLICATION[1],
     Action.PROMOTE: "",
     Action.DEMOTE: "",
+    **dict.fromkeys((RECORD_ARCHIVE, FORGET), ""),
 }
 
 

@@ -6,6 +6,8 @@ from states.abilities.growth.rules import is_named_source_of_first_copy
 from states.abilities.recovery import rules as losses
 from states.handshake import HandshakeVerdict, loses_no_writes
 from states.machines.resource_pair import are_both_sides_new, only_activity_log_is_dirty
+from states.model.consent import Consent
+from states.model.copy_age import is_same_or_newer_generation
 from states.model.facts import DrbdGeneration
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command, task_then_retry_advice
 from states.model.resource_on_node import ResourceOnNode
@@ -189,7 +191,8 @@ def _refuse_unsafe_connect(asked: RuleContext) -> Found:
     if prediction.verdict is HandshakeVerdict.BOTH_NEW and full:
         return _describe_non_blank_disk(full[0]), BOTH_INCONSISTENT
     new = target is not None and target.identifiers is not None and target.identifiers.just_created
-    if target is not None and new and not _is_disk_blank(target) and not _was_initial_sync_interrupted(asked):
+    is_given_up = target is not None and (_was_initial_sync_interrupted(asked) or _is_emptied_victim(asked, target))
+    if target is not None and new and not _is_disk_blank(target) and not is_given_up:
         return f"{target.node} would be overwritten: {_describe_non_blank_disk(target)}", BOTH_INCONSISTENT
     marked = sum(side.out_of_sync or 0 for side in pair.sides)
     nine = any(asked.facts.node(name).generation is DrbdGeneration.V9 for name in asked.wanted.nodes)
@@ -213,6 +216,30 @@ def _peer_has_newer_data(asked: RuleContext) -> bool:
     else."""
     source = asked.resource_pair.predicted_handshake.source
     return source is not None and asked.resource_pair.sides[source].node == asked.peer_side.node
+
+
+def _is_emptied_victim(asked: RuleContext, target: ResourceOnNode) -> bool:
+    """Whether a recovery has saved this side and given it new metadata: both nodes have that on record, and the other
+    side still has the data that was chosen."""
+    records = [asked.facts.node(name).recovery_record(asked.wanted.name) for name in asked.wanted.nodes]
+    survivor = next(
+        side for side in asked.facts.resource_sides(asked.wanted.name, asked.wanted.nodes) if side.node != target.node
+    )
+    return all(
+        one is not None
+        and one.saved
+        and one.consent.victim == target.node
+        and _descends_from_chosen(survivor, one.consent)
+        for one in records
+    )
+
+
+def _descends_from_chosen(survivor: ResourceOnNode, consent: Consent) -> bool:
+    chosen = dict(consent.shown)
+    return all(
+        now is not None and name in chosen and is_same_or_newer_generation(now, chosen[name])
+        for name, now in survivor.shown
+    )
 
 
 def _was_initial_sync_interrupted(asked: RuleContext) -> bool:

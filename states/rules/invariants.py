@@ -11,7 +11,7 @@ from functools import cache
 from states.abilities.growth import rules as size_rules
 from states.abilities.growth.steps import ADD_METADATA, MAKE_ROOM
 from states.abilities.recovery import rules as losses
-from states.abilities.recovery.steps import DISCARD, RECORD_CONSENT, SAVE
+from states.abilities.recovery.steps import DISCARDS, RECORD_CONSENT, SAVE
 from states.abilities.rehearsal.problems import old_copy
 from states.abilities.upgrade import rules as upgrade_rules
 from states.abilities.verify.rules import why_verify_cannot_run
@@ -22,10 +22,15 @@ from states.arbiters.tickets import may_take_over_by_ticket
 from states.arbiters.witness import rules as witness_rules
 from states.machines import degraded
 from states.machines.layer_state import describe_layer_using_resource
-from states.model.copy_age import has_served_alone, is_older_generation, is_outdated_or_inconsistent
+from states.model.copy_age import (
+    has_served_alone,
+    is_older_generation,
+    is_outdated_or_inconsistent,
+    is_same_or_newer_generation,
+)
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
-from states.model.generation_identifiers import SERVED_ALONE, Identifiers, MetadataFlag, same_generation
+from states.model.generation_identifiers import SERVED_ALONE, MetadataFlag, same_generation
 from states.model.goal import Goal, RunLedger, Step, WantedResource
 from states.model.layer_names import describe_layer, plain_name
 from states.model.per_volume_facts import facts_per_volume, volume_numbers
@@ -268,11 +273,6 @@ def describe_newer_data_elsewhere(ledger: RunLedger, resource: str, side: Resour
     return None
 
 
-def is_same_or_newer_generation(own: Identifiers, known: Identifiers) -> bool:
-    """Whether the data of `own` is the generation `known`, or descends from it."""
-    return any(same_generation(known.current, one) for one in (own.current, own.bitmap, *own.history))
-
-
 def _refuse_stop_of_last_good_copy(asked: RuleContext) -> Found:
     """One node is taken down only while the other has all the data."""
     if not asked.goal.only or asked.peer_side.disk is DiskState.UP_TO_DATE or asked.peer_side.node in asked.goal.only:
@@ -334,7 +334,7 @@ def _refuse_demote_of_newer_data(asked: RuleContext) -> Found:
 
 def _refuse_bad_recovery_record(asked: RuleContext) -> Found:
     """Recovery steps must name the victim on record. Any other step that cannot be undone needs readable records."""
-    recovers = asked.step.kind in (DISCARD, SAVE, RECORD_CONSENT)
+    recovers = asked.step.kind in (*DISCARDS, SAVE, RECORD_CONSENT)
     return (
         losses.refuse_conflicting_victim(asked.discard_context)
         if recovers

@@ -149,7 +149,7 @@ REFUSES: tuple[tuple[str, RuleContext, str, str], ...] = (
         "discards-the-victim-only",
         asked(kept(split({"identifiers": LONG_AGO[0]}, {"identifiers": LONG_AGO[1]}))),
         "no longer knows which blocks",
-        "whole disk",
+        "by hand",
     ),
     (
         "save-before-discard",

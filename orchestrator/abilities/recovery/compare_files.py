@@ -13,7 +13,7 @@ from functools import partial
 
 import anyio
 from anyio import to_thread
-from attrs import frozen
+from attrs import evolve, frozen
 
 from orchestrator.abilities.recovery.dump_md import DumpError, parse_metadata_dump
 from orchestrator.abilities.recovery.extents import BLOCK_BYTES, BlockRun, Extents
@@ -36,20 +36,30 @@ from orchestrator.abilities.recovery.node_disk import (
     NodeDisk,
     run_concurrently,
 )
+from orchestrator.abilities.recovery.parting import blocks_changed_since_parting
 from orchestrator.abilities.recovery.save_request import VictimAndSurvivor, volume_numbers
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import run_program
+from orchestrator.remote_command import CommandEffect
 from orchestrator.text.sanitize import decode_and_sanitize
+from orchestrator.transport import CommandExited
 from states.model.size_format import format_size
 
 COARSE_COMPARE_BLOCKS = 64
 """Blocks that are compared as one at first."""
+MOST_NAMED_OWNERS, NAMES_SECONDS = 1000, 10.0
 MANY_BLOCKS = 1 << 18
 """1 GiB. Above it, only blocks of files are compared, because `fstrim` marks all free space. A list that is only shown
 compares no more than this."""
 
 
 async def exact_file_report(
-    remote: NodeScriptRunner, request: InspectionRequest, victim_extents: Extents, survivor_extents: Extents
+    remote: NodeScriptRunner,
+    request: InspectionRequest,
+    victim_extents: Extents,
+    survivor_extents: Extents,
+    *,
+    is_counted: bool = True,
 ) -> FileReport:
     """Report the files that differ, from each side's complete bitmap. The victim's DRBD is down or a Secondary with
     nothing mounted; the survivor may be mounted and in use (its bitmap was written under a frozen file system).
@@ -57,12 +67,17 @@ async def exact_file_report(
     Only blocks that really differ count: a journal's replay and a crash mark thousands that nobody changed. What cannot
     be looked into (no file system known, a tree that hangs) is said in `unmapped`, never raised. Raises StepFailedError
     where a node cannot be reached, or a view cannot be taken down.
+
+    Unless `is_counted`, the bitmaps may lack changes, and the two trees tell the rest.
     """
     async with open_both_disks(remote, request) as (victim, survivor):
-        return await _compare_both_sides(victim, survivor, victim_extents, survivor_extents, exact=True)
+        marked = victim_extents, survivor_extents
+        return await _compare_both_sides(victim, survivor, marked, exact=True, is_counted=is_counted)
 
 
-async def approximate_file_report(remote: NodeScriptRunner, request: InspectionRequest) -> FileReport:
+async def approximate_file_report(
+    remote: NodeScriptRunner, request: InspectionRequest, *, is_counted: bool = True
+) -> FileReport:
     """Report the files that differ, before anything is stopped. Both sides may be mounted and in use, and nothing is
     frozen or flushed.
 
@@ -74,7 +89,7 @@ async def approximate_file_report(remote: NodeScriptRunner, request: InspectionR
     if request.volume is None and volumes != (None,):
         parts = [VictimAndSurvivor(request.resource, request.victim, request.survivor, volume) for volume in volumes]
         return FileReport.merge_volumes(
-            {part.volume_name: await approximate_file_report(remote, part) for part in parts}
+            {part.volume_name: await approximate_file_report(remote, part, is_counted=is_counted) for part in parts}
         )
     async with open_both_disks(remote, request, SHORT_STALL_SECONDS) as (victim, survivor):
         bitmaps = {}
@@ -82,7 +97,8 @@ async def approximate_file_report(remote: NodeScriptRunner, request: InspectionR
             bitmaps[site.node] = await _read_on_disk_bitmap(
                 site, remote.config.drbd_node_id(request.resource, peer.node)
             )
-        return await _compare_both_sides(victim, survivor, bitmaps[victim.node], bitmaps[survivor.node], exact=False)
+        marked = bitmaps[victim.node], bitmaps[survivor.node]
+        return await _compare_both_sides(victim, survivor, marked, exact=False, is_counted=is_counted)
 
 
 async def remove_inspection_mounts(remote: NodeScriptRunner, request: InspectionRequest) -> None:
@@ -125,9 +141,15 @@ async def _read_on_disk_bitmap(site: NodeDisk, peer: int) -> Extents:
 
 
 async def _compare_both_sides(
-    victim: NodeDisk, survivor: NodeDisk, mine: Extents, theirs: Extents, *, exact: bool
+    victim: NodeDisk, survivor: NodeDisk, marked: tuple[Extents, Extents], *, exact: bool, is_counted: bool
 ) -> FileReport:
     notes = [*victim.notes, *survivor.notes]
+    mine, theirs = marked
+    for volume in () if is_counted else victim.trees.keys() & survivor.trees.keys():
+        own, other = await to_thread.run_sync(
+            blocks_changed_since_parting, victim.trees[volume], survivor.trees[volume]
+        )
+        mine, theirs = mine | own, theirs | other
     try:
         contents = await _BlockComparison.from_both_nodes(victim, survivor, mine | theirs, exact=exact)
         dirty = contents.blocks_changed_by(victim, mine), contents.blocks_changed_by(survivor, theirs)
@@ -140,6 +162,19 @@ async def _compare_both_sides(
     return await to_thread.run_sync(
         partial(_build_file_report, victim, survivor, dirty, (mine, theirs), tuple(notes), exact=exact)
     )
+
+
+async def with_user_names(remote: NodeScriptRunner, report: FileReport) -> FileReport:
+    """Add the names of the files' owners, as far as one of the two nodes knows them."""
+    entries = (entry for one in report.changes for entry in (one.on_victim, one.on_survivor) if entry is not None)
+    uids = list(dict.fromkeys(entry.uid for entry in entries))[:MOST_NAMED_OWNERS]
+    names: dict[str, str] = {}
+    for node in (report.victim, report.survivor) if uids else ():
+        argv = "getent", "passwd", *uids
+        outcome = await run_program(remote.transport, node, argv, effect=CommandEffect.READ, limit=NAMES_SECONDS)
+        lines = decode_and_sanitize(outcome.stdout).splitlines() if isinstance(outcome, CommandExited) else []
+        names |= {fields[2]: fields[0] for line in lines if len(fields := line.split(":")) > 2}
+    return evolve(report, user_names=names)
 
 
 def _build_file_report(

@@ -90,6 +90,7 @@ class FileReport:
     unmapped: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     written: Extents = field(default=Extents(), repr=False)
+    user_names: Mapping[str, str] = field(factory=dict)  # by UID
 
     def with_victim(self, node: str) -> FileReport:
         """The same differences, if that one of the two is the victim."""

@@ -46,6 +46,11 @@ class FileEntry:
     layout: bytes | None = None
 
     @property
+    def uid(self) -> str:
+        """The number of its owner."""
+        return self.owner.partition(":")[0]
+
+    @property
     def is_traceable_by_blocks(self) -> bool:
         """Whether a change of it is a change of a block that is known to be its."""
         return self.own is not None or (bool(self.blocks) and not self.unwritten)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TextIO
 
 from rich.console import Console
@@ -17,8 +17,8 @@ from orchestrator.render import make_console
 from states.model.size_format import format_size
 
 NANOSECONDS_PER_SECOND = 10**9
-YEARS = range(-62_135_596_800, 253_402_300_800)
-"""Seconds from the year 1 to 9999."""
+YEARS = range(-62_135_000_000, 253_402_000_000)
+"""Seconds from the year 1 to 9999, in each time zone."""
 CHANGE_ORDER = (
     FileChangeKind.BOTH,
     FileChangeKind.CHANGED,
@@ -55,12 +55,12 @@ def print_file_table(report: FileReport, stream: TextIO, most: int = 40) -> None
                     Text(change.value, style),
                     node or "both",
                     Text(_printable_path(one)),
-                    *_stat_cells_of_both_sides(one),
+                    *map(Text, _stat_cells_of_both_sides(one, report.user_names)),
                 )
             if len(found) > most:
                 table.add_row(Text(change.value, style), node or "both", f"... and {len(found) - most} more", "", "")
     out.print(table if listed else "Which files differ is not known." if report.unmapped else "No file differs.")
-    if len(listed) < len(report.changes):
+    if any(map(_is_record_of_pair, set(report.changes) - set(listed))):
         out.print(f"The pair's own records in {STATE_FOLDER}/ (accounts, locks) differ, too.")
     for change, words in CHANGE_LEGEND.items():
         if report.changes_of_kind(change):
@@ -72,9 +72,17 @@ def _is_record_of_pair(one: FileChange) -> bool:
     return one.path.partition("/")[0] == STATE_FOLDER
 
 
+def _follows_from_contents(one: FileChange) -> bool:
+    """Whether this is a folder on both sides, of which only the names inside and the times differ."""
+    here, there = one.on_victim, one.on_survivor
+    if here is None or there is None or one.was:
+        return False
+    return here.kind == there.kind == "d" and (here.mode, here.owner) == (there.mode, there.owner)
+
+
 def _changes_of_users(changes: Sequence[FileChange]) -> Sequence[FileChange]:
-    """Return the changes without those to the pair's own records, unless nothing else differs."""
-    return [one for one in changes if not _is_record_of_pair(one)] or changes
+    """Return the changes that a person decides by, or all if there is no such change."""
+    return [one for one in changes if not (_is_record_of_pair(one) or _follows_from_contents(one))] or changes
 
 
 def _print_remarks(report: FileReport, out: Console) -> None:
@@ -103,33 +111,37 @@ def _printable_path(one: FileChange) -> str:
     return "".join(letter if letter.isprintable() else letter.encode("unicode_escape").decode() for letter in shown)
 
 
-def _stat_cells_of_both_sides(one: FileChange) -> tuple[str, str]:
-    """Return a table cell for each side, with the size, the time, and whatever else differs."""
+def _stat_cells_of_both_sides(one: FileChange, names: Mapping[str, str]) -> tuple[str, str]:
+    """Return a table cell for each side, with the owner, the size, the time, and whatever else differs."""
     mine, other = one.on_victim, one.on_survivor
+    here, there = _describe_entry(mine, names), _describe_entry(other, names)
     if mine is None or other is None:
-        return _format_size_and_mtime(mine), _format_size_and_mtime(other)
-    exact = mine.mtime != other.mtime and mine.mtime // NANOSECONDS_PER_SECOND == other.mtime // NANOSECONDS_PER_SECOND
-    words = [[_format_size_and_mtime(entry, exact=exact)] for entry in (mine, other)]
+        return here, there
+    details: list[Callable[[FileEntry], str]] = []
     if mine.mode != other.mode:
-        words = [[*said, f"mode {entry.mode}"] for said, entry in zip(words, (mine, other), strict=True)]
-    if mine.owner != other.owner:
-        words = [[*said, f"owner {entry.owner}"] for said, entry in zip(words, (mine, other), strict=True)]
-    if words[0] == words[1]:  # contents, an ACL or an attribute; or it was changed and changed back
-        words = [
-            [*said, f"inode changed {_format_timestamp(entry.ctime, exact=True)}"]
-            for said, entry in zip(words, (mine, other), strict=True)
-        ]
-    return ", ".join(words[0]), ", ".join(words[1])
+        details.append(lambda entry: f"mode {entry.mode}")
+    if _gid(mine) != _gid(other):
+        details.append(lambda entry: f"group {_gid(entry)}")
+    if here == there and not details:  # contents, an ACL or an attribute; or it was changed and changed back
+        details.append(lambda entry: f"last changed {_format_timestamp(entry.ctime)}")
+    return ", ".join((here, *(said(mine) for said in details))), ", ".join((there, *(said(other) for said in details)))
 
 
-def _format_size_and_mtime(entry: FileEntry | None, *, exact: bool = False) -> str:
-    return "-" if entry is None else f"{entry.size} bytes, {_format_timestamp(entry.mtime, exact=exact)}"
+def _gid(entry: FileEntry) -> str:
+    return entry.owner.partition(":")[2]
 
 
-def _format_timestamp(at: int, *, exact: bool) -> str:
-    """Format nanoseconds since the epoch, to the second or with all digits. A time outside the years 1 to 9999, which a
-    file system can store, is shown in seconds."""
-    if at // NANOSECONDS_PER_SECOND not in YEARS:
-        return f"{at // NANOSECONDS_PER_SECOND} s after 1970"
-    when = dt.datetime.fromtimestamp(at // NANOSECONDS_PER_SECOND, dt.UTC).strftime("%Y-%m-%d %H:%M:%S")
-    return f"{when}.{at % NANOSECONDS_PER_SECOND:09d}" if exact else when
+def _describe_entry(entry: FileEntry | None, names: Mapping[str, str]) -> str:
+    if entry is None:
+        return "-"
+    size = "" if entry.kind == "d" else f"{entry.size:,} bytes, "
+    return f"{names.get(entry.uid, f'UID {entry.uid}')}, {size}{_format_timestamp(entry.mtime)}"
+
+
+def _format_timestamp(at: int) -> str:
+    """Format nanoseconds since the epoch in this machine's time zone. A time outside the years 1 to 9999, which a file
+    system can store, is shown in seconds."""
+    seconds = at // NANOSECONDS_PER_SECOND
+    if seconds not in YEARS:
+        return f"{seconds} s after 1970"
+    return dt.datetime.fromtimestamp(seconds, dt.UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")

@@ -25,7 +25,7 @@ from orchestrator.durable_files import write_atomically
 from orchestrator.errors import StepFailedError
 from orchestrator.run.journal import COPIED_KEY, Record, read_records, records_newest_first
 from states.abilities.recovery.assessment import SplitBrainAssessment
-from states.abilities.recovery.steps import DISCARD, FORGET
+from states.abilities.recovery.steps import DISCARDS, FORGET
 from states.machines.resource_pair import CRASH_OVERCOUNT_NOTE
 from states.model.consent import NOT_SAVED, NOTHING_CHANGED, Consent
 from states.model.goal import Step
@@ -111,8 +111,9 @@ def unreported_recovery(records: Iterable[Record], resource: str, folder: Path) 
 
 
 def _discard_step_keys(consent: Consent) -> set[str]:
-    """Return both keys that the discard step can have: in a pair, and on a node with several connections."""
-    return {Step(DISCARD, consent.victim, consent.resource, peer=peer).key for peer in ("", consent.survivor)}
+    """Return the keys that a discard step can have: in a pair, and on a node with several connections."""
+    peers = "", consent.survivor
+    return {Step(kind, consent.victim, consent.resource, peer=peer).key for kind in DISCARDS for peer in peers}
 
 
 def records_since_consent(path: Path, consent: Consent) -> tuple[Record, ...]:

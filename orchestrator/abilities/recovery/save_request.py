@@ -5,6 +5,8 @@ from __future__ import annotations
 from attrs import frozen
 
 from orchestrator.config import Config
+from states.abilities.recovery.table import have_same_bitmap_uuid, is_shared_uuid_kept
+from states.model.generation_identifiers import Identifiers
 
 LARGE_DISK_BYTES = 64 << 30
 """A larger disk is not read to its end unless the user asks for that, because the pair has one copy meanwhile."""
@@ -79,6 +81,12 @@ class SaveRequest:
     third: bool = False
     read_all: bool = False
     files_saved: bool = False
+
+    @property
+    def is_counted(self) -> bool:
+        """Whether the bitmaps count from the moment when the two sides parted."""
+        one, other = map(Identifiers.parse_without_flags, (self.victim_identifiers, self.survivor_identifiers))
+        return have_same_bitmap_uuid(one, other) or is_shared_uuid_kept(one, other)
 
     @property
     def volume_name(self) -> str:

@@ -18,6 +18,9 @@ CALLS = {
         peers=peers_of_step,
         is_clean=lambda side: side.out_of_sync == 0,
     ),
+    kinds.DISCARD_COPY: pair_call(
+        lambda out: ["discard_copy", *out.device, out.step.identifiers], scripts=("abilities/recovery/discard_copy.sh",)
+    ),
     kinds.FORGET: pair_call(lambda out: ["forget", out.step.resource]),
     kinds.PAUSE_MANAGER: pair_call(
         lambda out: ["pause_pacemaker", out.step.resource, out.step.arguments(kinds.ManagedAs).name],

@@ -138,10 +138,12 @@ class VictimSaver:
             return ""
         self.watch.show_message(f"{request.volume_name}: looking for files that {request.victim} has changed")
         survivor = await read_survivor_extents(self.remote, request)
-        if not victim.extents:  # a link that was lost while nobody wrote
+        if request.is_counted and not victim.extents:  # a link that was lost while nobody wrote
             return ""
         try:
-            found = await exact_file_report(self.remote, request, victim.extents, survivor.extents)
+            found = await exact_file_report(
+                self.remote, request, victim.extents, survivor.extents, is_counted=request.is_counted
+            )
             blocks = blocks_to_save(_request_for_blocks(request, files_saved=not found.unmapped), victim, survivor)
             size = blocks.size_bytes(victim.size)
             names = await self._save_files_if_space(request, found, size, beside) if found.changes_to_save() else ()

@@ -17,7 +17,7 @@ from states.diagnosis import Cause, diagnose_without_evidence
 from states.handshake import HandshakePrediction, HandshakeVerdict
 from states.machines.layer_state import describe_layer_using_resource
 from states.machines.resource import worst_pair
-from states.machines.resource_pair import CRASH_OVERCOUNT_NOTE, SPLIT_BRAIN_VERDICTS, Pair, crashed_as_primary
+from states.machines.resource_pair import CRASH_OVERCOUNT_NOTE, Pair, crashed_as_primary
 from states.model.consent import NOTHING_CHANGED, Consent, RecoveryRecord, hash_identifiers
 from states.model.facts import ClusterFacts
 from states.model.generation_identifiers import same_generation
@@ -119,6 +119,7 @@ class SplitBrainAssessment:
     left: tuple[str, ...] = field(default=())
     type_next: str = ""
     third: str = ""  # the node with a further copy
+    unrelated: bool = False  # the two disks share no identifier
     twin: str = ""  # the side whose data that node has: if this side is the victim, both get the other side's data
 
     @property
@@ -204,6 +205,7 @@ def assess_without_victim_plans(goal: Goal, facts: ClusterFacts, resource: str) 
     others = [one.name for one in goal.resources if goal.stack is not None and one.name != resource]
     found = evolve(
         found,
+        unrelated=prediction.verdict is HandshakeVerdict.UNRELATED,
         agreed=resumable_recovery_record(goal, facts, resource),
         known=pair.is_connected or prediction.verdict is not HandshakeVerdict.UNKNOWN,
         beside=tuple(name for name in others if name not in goal.left_alone and _is_split_brain(goal, facts, name)),
@@ -298,7 +300,7 @@ def _most_relevant_prediction(volumes: tuple[Pair, ...]) -> HandshakePrediction:
     of the first volume."""
     found = [one.predicted_handshake for one in volumes]
     dropped = next((one for one in found if not one.will_connect), found[0])
-    return next((one for one in found if one.verdict in SPLIT_BRAIN_VERDICTS), dropped)
+    return next((one for one in found if one.verdict in split_brain_recovery.SPLIT_VERDICTS), dropped)
 
 
 def _total_changed_kib(side: ResourceOnNode) -> int | None:

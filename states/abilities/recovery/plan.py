@@ -66,7 +66,7 @@ def decide_recovery_step(run: RunState, wanted: WantedResource, moves: tuple[Ste
     if now is R.RESTORED and case.running_cluster_managers:
         return GoalReached()  # the rest is its manager's
     if (
-        now in (R.RESYNCING, R.RESTORED, R.VICTIM_FENCED)
+        now in (R.RESYNCING, R.RESTORED, R.VICTIM_FENCED, R.VICTIM_EMPTIED)
         or (now is R.REFUSED and case.pair.has_unobserved_side)
         or parted_again
     ):

@@ -10,7 +10,7 @@ from __future__ import annotations
 from attrs import evolve, frozen
 
 from states import handshake
-from states.abilities.recovery.steps import DISCARD, RECORD_CONSENT
+from states.abilities.recovery.steps import DISCARD, DISCARD_COPY, DISCARDS, RECORD_CONSENT
 from states.handshake import HandshakePrediction, HandshakeVerdict
 from states.machines.layer_state import describe_layer_using_resource
 from states.machines.resource import worst_pair
@@ -23,6 +23,7 @@ from states.model.layer_names import plain_name
 from states.model.per_volume_facts import facts_per_volume
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.resource_on_node import ResourceOnNode
+from states.model.size_format import format_size
 from states.model.state_enums import DiskState, Layer, Role
 from states.model.step_kinds import Action
 
@@ -124,7 +125,7 @@ def refuse_without_valid_consent(loss: DiscardContext) -> Found:
     again = AGAIN.format(loss.wanted.name)
     if consent is None:
         return "no node was chosen whose changes may be discarded", again
-    if loss.step.kind is DISCARD and loss.step.node != consent.victim:
+    if loss.step.kind in DISCARDS and loss.step.node != consent.victim:
         return f"the chosen victim is {consent.victim}, not {loss.step.node}", again
     if not consent.is_still_valid(tuple(one for side in loss.both_sides for one in side.shown)):
         return (
@@ -196,7 +197,8 @@ def refuse_late_victim_withdrawal(facts: ClusterFacts, wanted: WantedResource) -
         if record is None:
             continue
         victim, token = record.consent.victim, record.consent.identifiers_token
-        if any(claim.step == DISCARD.value and claim.op_id.endswith(token) for claim in facts.node(victim).claims):
+        discards = [kind.value for kind in DISCARDS]
+        if any(claim.step in discards and claim.op_id.endswith(token) for claim in facts.node(victim).claims):
             return (
                 f"the discard of {victim}'s changes has begun, so the victim cannot be withdrawn; archive: "
                 f"{record.saved or 'none'}",
@@ -333,10 +335,12 @@ def refuse_if_survivor_would_lose(loss: DiscardContext) -> Found:
     --discard-my-data would discard only the victim's changes."""
     at = loss.both_sides.index(loss.victim_or_survivor(victim=True))
     found = [one.handshake_with_discard_flag for one in loss.per_volume_contexts]
+    if loss.step.kind is DISCARD_COPY:
+        return _refuse_needless_or_hopeless_full_copy(loss, found)
     if any(one.uncounted for one in found):
         return (
-            "DRBD no longer knows which blocks have changed since the nodes parted: an archive would not be complete",
-            "nothing was connected. Save the victim's whole disk first: orchestrate explain 'Save the victim'",
+            "DRBD no longer knows which blocks have changed since the nodes parted, so it would copy too few of them",
+            "nothing was connected. With a third copy, recover by hand: orchestrate explain 'Save the victim'",
         )
     split = [
         one
@@ -359,6 +363,25 @@ def refuse_if_survivor_would_lose(loss: DiscardContext) -> Found:
         f"in DRBD's configuration of {name}, set after-sb-0pri, after-sb-1pri and after-sb-2pri to disconnect. When "
         f"the files of both nodes say so, type on each: drbdadm adjust {name}; then run the same command again",
     )
+
+
+def _refuse_needless_or_hopeless_full_copy(loss: DiscardContext, found: list[HandshakePrediction]) -> Found:
+    """New metadata is only for a victim that is down, has no other peer with a disk, and has room for the copy."""
+    victim, survivor = loss.victim_or_survivor(victim=True), loss.victim_or_survivor(victim=False)
+    again = AGAIN.format(loss.wanted.name)
+    if loss.wanted.is_link or not any(one.uncounted or one.verdict is HandshakeVerdict.UNRELATED for one in found):
+        return f"{victim.node} does not need a full copy: {found[0].why}", again
+    if victim.configured is not False:
+        return f"DRBD is not down on {victim.node}", "run the same command again"
+    for own, other in zip(victim.each, survivor.each, strict=False):
+        room, needed = own.volume.backing_size, other.volume.size
+        if room is not None and needed is not None and room < needed:
+            return (
+                f"the disk of {victim.node} has {format_size(room)}, and the data of {survivor.node} needs "
+                f"{format_size(needed)}",
+                f"check `{own.disk_setting}` in cluster.toml, or make that disk larger",
+            )
+    return None
 
 
 def refuse_unjustified_power_cycle(loss: DiscardContext) -> Found:

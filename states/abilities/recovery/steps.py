@@ -18,8 +18,8 @@ from states.model.state_enums import (
     ConnectionState,
     Layer,
 )
-from states.model.step_definition import NONE, Sides, StepKind
-from states.model.step_effects import as_unconfigured, expected_net_settings
+from states.model.step_definition import DISK, NONE, Sides, StepKind
+from states.model.step_effects import after_create_metadata, as_unconfigured, expected_net_settings
 
 
 @frozen
@@ -91,6 +91,7 @@ RECORD_CONSENT = StepKind(
     rules=("no-discard-without-consent", "one-victim", "never-discard-the-only-good", "primary-first"),
     takes=RecoveryRecord,
     effect=_after_record,
+    stage="Recording your choice on both nodes",
 )
 # this machine does it, not the node
 SAVE = StepKind(
@@ -104,28 +105,47 @@ SAVE = StepKind(
         "never-discard-the-only-good",
         "primary-first",
     ),
+    stage="Saving the files that {node} has changed",
 )
 RECORD_ARCHIVE = StepKind(
     "record-archive", 30, of_recovery=True, rules=("one-victim",), takes=RecoveryRecord, effect=_after_record
+)
+_DISCARD_RULES = (
+    "unknown-is-not-down",
+    "no-discard-without-consent",
+    "victim-is-idle",
+    "never-discard-the-only-good",
+    "primary-first",
+    "save-before-discard",
+    "discards-the-victim-only",
 )
 DISCARD = StepKind(
     "discard-changes",
     30,
     destructive=True,
-    rules=(
-        "unknown-is-not-down",
-        "no-discard-without-consent",
-        "victim-is-idle",
-        "never-discard-the-only-good",
-        "primary-first",
-        "save-before-discard",
-        "discards-the-victim-only",
-    ),
+    rules=_DISCARD_RULES,
     takes=Consent,
     effect=_with_claim,
     pair_effect=_after_discard,
     history_words=("had {node} give up its copy of {about}", "have {node} give up its copy of {about}"),
+    stage="Copying the other node's files over the changes of {node}",
 )
+# New metadata is the one way that works for unrelated disks, and with each DRBD. --discard-my-data would copy only the
+# marked blocks with DRBD 8.4, and `invalidate` does not help where no identifier is shared.
+DISCARD_COPY = StepKind(
+    "discard-copy",
+    300,
+    destructive=True,
+    of_recovery=True,
+    works_on=DISK,
+    rules=_DISCARD_RULES,
+    takes=Consent,
+    effect=_with_claim,
+    pair_effect=after_create_metadata,
+    history_words=DISCARD.history_words,
+    stage="Copying the other node's whole disk to {node}",
+)
+DISCARDS = DISCARD, DISCARD_COPY
 FORGET = StepKind("forget-recovery", 30, of_recovery=True, leaves_drbd_alone=True, effect=_with_records)
 # until the manager's last monitor operation has ended
 PAUSE_MANAGER = StepKind(

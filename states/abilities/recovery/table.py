@@ -11,6 +11,7 @@ from collections.abc import Callable
 from attrs import frozen
 
 from states.abilities.recovery import steps as kinds
+from states.handshake import HandshakeVerdict
 from states.machines.layer_state import describe_layer_using_resource
 from states.machines.resource import ATTACH_LAYERS, worst_pair
 from states.machines.resource_pair import SPLIT_BRAIN_VERDICTS, Pair, crashed_as_primary, current_uuids_differ
@@ -26,6 +27,7 @@ from states.model.step_kinds import Action
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair, node_pair_of_consent
 
 R = Recovery
+SPLIT_VERDICTS = SPLIT_BRAIN_VERDICTS | {HandshakeVerdict.UNRELATED}
 
 
 @frozen
@@ -61,6 +63,11 @@ class SplitBrainCase:
     def is_split_brain(self) -> bool:
         """They are apart, and DRBD would call it split brain if they met."""
         return is_any_volume_split(self.volume_pairs)
+
+    @property
+    def needs_full_copy(self) -> bool:
+        """DRBD cannot tell which blocks differ. A resource with a third copy is left to the rules, which refuse."""
+        return not self.pair.wanted.is_link and any(map(is_count_lost, self.volume_pairs))
 
     @property
     def would_connect_lose_data(self) -> bool:
@@ -177,11 +184,14 @@ def pairs_per_volume(facts: ClusterFacts, pair: Pair) -> tuple[Pair, ...]:
 
 
 def is_any_volume_split(volumes: tuple[Pair, ...]) -> bool:
-    """The two sides are apart, and DRBD would call it split brain if they met: one such volume takes the connection of
-    all."""
-    return not volumes[0].is_connected and any(
-        one.predicted_handshake.verdict in SPLIT_BRAIN_VERDICTS for one in volumes
-    )
+    """The two sides are apart, and DRBD would call it split brain or unrelated data if they met: one such volume takes
+    the connection of all."""
+    return not volumes[0].is_connected and any(one.predicted_handshake.verdict in SPLIT_VERDICTS for one in volumes)
+
+
+def is_count_lost(pair: Pair) -> bool:
+    """Whether the two sides of a volume are split, and their bitmaps have no common starting point."""
+    return pair.predicted_handshake.uncounted or pair.predicted_handshake.verdict is HandshakeVerdict.UNRELATED
 
 
 def identifiers_of_both_sides(
@@ -194,7 +204,7 @@ def identifiers_of_both_sides(
 def has_common_ancestor(pair: Pair) -> bool:
     """The two parted from one and the same generation, and their bitmaps count from there."""
     one, other = (side.identifiers for side in pair.sides)
-    return one is not None and other is not None and bool(one.bitmap & ~1) and same_generation(one.bitmap, other.bitmap)
+    return one is not None and other is not None and have_same_bitmap_uuid(one, other)
 
 
 def bitmaps_cover_all_changes(volumes: tuple[Pair, ...]) -> bool:
@@ -204,12 +214,19 @@ def bitmaps_cover_all_changes(volumes: tuple[Pair, ...]) -> bool:
 
 
 def _any_side_keeps_shared_uuid(pair: Pair) -> bool:
-    """A side still has the identifiers that the two had together."""
     one, other = (side.identifiers for side in pair.sides)
-    if one is None or other is None:
-        return False
+    return one is not None and other is not None and is_shared_uuid_kept(one, other)
+
+
+def is_shared_uuid_kept(one: Identifiers, other: Identifiers) -> bool:
+    """Whether a side still has the identifiers that the two had together."""
     alike = (one.current, other.current), (one.current, other.bitmap), (one.bitmap, other.current)
     return any(same_generation(*numbers) for numbers in alike)
+
+
+def have_same_bitmap_uuid(one: Identifiers, other: Identifiers) -> bool:
+    """Whether both bitmaps count from one and the same generation."""
+    return bool(one.bitmap & ~1) and same_generation(one.bitmap, other.bitmap)
 
 
 def find_victim_without_changes(pair: Pair, goal: Goal, facts: ClusterFacts) -> str | None:
@@ -289,6 +306,11 @@ def _is_survivor_detached(case: SplitBrainCase) -> bool:
     return case.survivor_side.configured is not None and not case.survivor_side.attached
 
 
+def _is_victim_emptied(case: SplitBrainCase) -> bool:
+    has_new_metadata = all(one.identifiers and one.identifiers.just_created for one in case.victim_side.each)
+    return has_new_metadata and case.is_consent_on_both_nodes
+
+
 def _is_not_split_brain(case: SplitBrainCase) -> bool:
     return not case.is_split_brain
 
@@ -313,6 +335,7 @@ def _is_ready_to_discard(case: SplitBrainCase) -> bool:
         (_is_archive_saved_and_recorded(case) or not case.needs_archive)
         and case.victim_side.attached
         and case.victim_side.role is Role.SECONDARY
+        and not case.needs_full_copy
     )
 
 
@@ -329,6 +352,7 @@ STAGES: tuple[tuple[Recovery, Callable[[SplitBrainCase], bool]], ...] = (
     (R.VERIFIED,         _are_all_volumes_in_sync),
     (R.RESYNCING,        _are_sides_connected),
     (R.SUSPECTED,        _are_side_facts_missing),
+    (R.VICTIM_EMPTIED,   _is_victim_emptied),
     (R.REFUSED,          _is_not_split_brain),
     (R.SUSPECTED,        _is_survivor_detached),
     (R.CONFIRMED,        _is_consent_invalid),
@@ -365,6 +389,14 @@ def _is_archive_unrecorded(case: SplitBrainCase) -> bool:
     return not case.is_archive_on_record
 
 
+def _is_saved_for_full_copy(case: SplitBrainCase) -> bool:
+    return _is_archive_saved_and_recorded(case) and case.needs_full_copy
+
+
+def _is_saved_for_resync(case: SplitBrainCase) -> bool:
+    return _is_archive_saved_and_recorded(case) and not case.needs_full_copy
+
+
 def _is_survivor_standalone(case: SplitBrainCase) -> bool:
     return case.survivor_side.attached and not case.survivor_side.trying
 
@@ -383,6 +415,7 @@ _DOWN = "a side that is down cannot connect by itself, and its disk can be read"
 _SAVE = "the victim's changes are saved and verified before they are discarded"
 _TELL = "both nodes know where the archive is"
 _GOES = "DRBD was predicted to discard the victim's changes, and no others"
+_FULL = "DRBD does not know which blocks differ, so the victim gets new metadata and a full copy"
 _OPEN = "the victim waits for the other side to connect"
 _DONE = "both sides hold the same data, so the record is not needed any more"
 
@@ -397,7 +430,9 @@ PLANNED: tuple[Row, ...] = (
     Row("take_down", R.VICTIM_DEMOTED,   R.VICTIM_DEMOTED,   US,      Action.TAKE_DOWN,      OnNodes.VICTIM,   _is_victim_resource_up, (), (), None, _DOWN, UP),
     Row("save",      R.VICTIM_DEMOTED,   R.SAVED,            US,      kinds.SAVE,           OnNodes.VICTIM,   _is_victim_resource_down, (), (), None, _SAVE, UP),
     Row("file",      R.SAVED,            R.SAVED,            US,      kinds.RECORD_ARCHIVE, OnNodes.EACH,     _is_archive_unrecorded, (), (), None, _TELL, UP),
-    Row("attach",    R.SAVED,            R.PREDICTED,        US,      Action.ATTACH,         OnNodes.VICTIM,   _is_archive_saved_and_recorded, (), ATTACH_LAYERS, None, _GOES, UP),
+    Row("empty",     R.SAVED,            R.VICTIM_EMPTIED,   US,      kinds.DISCARD_COPY,   OnNodes.VICTIM,   _is_saved_for_full_copy, (), (), None, _FULL, UP),
+    Row("refilled",  R.VICTIM_EMPTIED,   R.RESYNCING,        AWAITED, None,                  OnNodes.NOBODY,   None, (), (), None, "the victim comes up as a new disk does"),
+    Row("attach",    R.SAVED,            R.PREDICTED,        US,      Action.ATTACH,         OnNodes.VICTIM,   _is_saved_for_resync, (), ATTACH_LAYERS, None, _GOES, UP),
     Row("discard",   R.PREDICTED,        R.DISCARDING,       US,      kinds.DISCARD,        OnNodes.VICTIM,   None, (), (), None, _GOES, UP),
     Row("open",      R.DISCARDING,       R.DISCARDING,       US,      Action.CONNECT,        OnNodes.SURVIVOR, _is_survivor_standalone, (), (), None, _OPEN, UP),
     Row("solved",    R.DISCARDING,       R.RESYNCING,        AWAITED, None,                  OnNodes.NOBODY,   _is_survivor_connecting, (), (), None, "DRBD decides to copy to the victim"),
@@ -429,10 +464,10 @@ UNPLANNED_TRANSITIONS: tuple[tuple[str, tuple[Recovery, ...], tuple[Recovery, ..
     ("fenced",        ANY, (R.VICTIM_FENCED,)),
     ("stood_idle",    (R.ASSESSED, R.MANAGED, R.CONSENTED, R.VICTIM_EVACUATED), (R.VICTIM_EVACUATED, R.VICTIM_DEMOTED, R.PREDICTED, R.SAVED)),
     ("managed",       (R.ASSESSED, R.CONSENTED, R.VICTIM_EVACUATED, R.VICTIM_DEMOTED, R.SAVED, R.PREDICTED, R.DISCARDING), (R.MANAGED,)),
-    ("met",           (R.DISCARDING, R.PREDICTED, R.RESYNCING, R.REFUSED), (R.MET,)),
+    ("met",           (R.VICTIM_EMPTIED, R.DISCARDING, R.PREDICTED, R.RESYNCING, R.REFUSED), (R.MET,)),
     ("resumed",       (R.MET,), (R.VERIFIED, R.RESTORED)),
     ("unconsumed",    (R.DISCARDING,), (R.PREDICTED, R.SAVED, R.VICTIM_DEMOTED)),
-    ("copied_unseen", (R.DISCARDING, R.PREDICTED), (R.RESYNCING, R.VERIFIED, R.RESTORED)),
+    ("copied_unseen", (R.VICTIM_EMPTIED, R.DISCARDING, R.PREDICTED), (R.RESYNCING, R.VERIFIED, R.RESTORED)),
     ("link_lost",     (R.RESYNCING, R.VERIFIED, R.RESTORED), (R.REFUSED,)),
 )
 # fmt: on

@@ -1,0 +1,16 @@
+# Gives the victim of a split brain new metadata. After drbd/steps.sh.
+
+is_down_and_unused() { # NAME MINOR DISK
+	local seen='' holder disk sys
+	[ ! -r /proc/drbd ] || link_now "$1" "$2" 2>/dev/null
+	case $seen in '' | 'exists -'* | cs:Unconfigured*) ;; *) printf 'not what was looked at: %s\n' "$seen"; return 76 ;; esac
+	resolve "$3"
+	for holder in "$sys"/holders/* "$sys"/*/holders/*; do
+		[ ! -e "$holder" ] || { printf 'still in use by %s\n' "${holder##*/}"; return 76; }
+	done
+}
+
+discard_copy() { # NAME MINOR DISK IDENTIFIERS: on all volumes
+	each is_down_and_unused "$@" && each still "$@" && each_volume forget_alone "$@" && drop_ticket "$1" || return
+	once_disk_is_free adm_with --force create-md "$1"
+}
