@@ -21,7 +21,7 @@ from states.model.state_table import Row
 
 MACHINES: dict[str, tuple[Row, ...]] = {
     "resource": (*resource.TABLE, resource.VERIFY),
-    "alone": degraded.TABLE,
+    "alone": (*degraded.TABLE, degraded.BESIDE_OUTDATED),
     "backing-disk": backing_disk.TABLE,
     "failover": take_over.TABLE,
     "tie-breaker": tie_breaker.TABLE,

@@ -22,6 +22,8 @@ TABLE: tuple[Row, ...] = (
     Row("alone_demote",        S.DEGRADED, S.ATTACHED, US, Action.DEMOTE,        ONE, because="the node is being stopped", way=DOWN),
     Row("alone_take_down",     S.ATTACHED, S.DOWN,     US, Action.TAKE_DOWN,     ONE, because="the resource is not Primary any more", way=DOWN),
 )
+BESIDE_OUTDATED = Row("alone_beside_outdated", S.CONNECTING, S.DEGRADED, US, Action.PROMOTE_ALONE, ONE, because="the two do not connect, and the other node is Outdated", way=UP)
+"""The one row for a peer that runs, and cannot be reached over the replication link."""
 # fmt: on
 
 

@@ -69,6 +69,29 @@ def is_outdated_or_inconsistent(side: ResourceOnNode) -> bool:
     )
 
 
+def has_outdated_peer_in_sight(facts: ClusterFacts, wanted: WantedResource, node: str) -> bool:
+    """Whether this node of a pair may serve although the other one runs. The other node was just seen to be an Outdated
+    Secondary, which DRBD does not promote, and it has nothing that this node lacks. With fencing, this node's DRBD has
+    to know that, too."""
+    if (
+        wanted.primaries != 1
+        or wanted.is_link
+        or wanted.tie_breaker
+        or not all(facts.node(one).reachable for one in wanted.nodes)
+    ):
+        return False
+    own, other = sorted(facts.resource_sides(wanted.name, wanted.nodes), key=lambda side: side.node != node)
+    return len(own.each) == len(other.each) and all(
+        one.disk is DiskState.UP_TO_DATE
+        and (wanted.fencing == "dont-care" or one.peer_disk is DiskState.OUTDATED)
+        and (peer.role, peer.disk) == (Role.SECONDARY, DiskState.OUTDATED)
+        and one.identifiers is not None
+        and peer.identifiers is not None
+        and is_same_or_newer_generation(one.identifiers, peer.identifiers)
+        for one, peer in zip(own.each, other.each, strict=True)
+    )
+
+
 def is_older_generation(own: Identifiers, other: Identifiers) -> bool:
     """The other data has grown out of this data, and this side has nothing of its own. That stays true, however long
     ago it was seen."""

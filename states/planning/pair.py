@@ -13,6 +13,7 @@ from states.diagnosis.stuck_refusals import (
     wait_or_refuse_unknown_version,
 )
 from states.machines import resource as resources
+from states.machines.degraded import BESIDE_OUTDATED
 from states.machines.resource import (
     classify_pair,
     classify_single_side,
@@ -21,6 +22,7 @@ from states.machines.resource import (
     worst_pair,
 )
 from states.machines.resource_pair import Pair, lacks_backing_device
+from states.model.copy_age import has_outdated_peer_in_sight
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.fast_evolve import evolve
 from states.model.goal import (
@@ -285,6 +287,8 @@ def _wait_for_event_or_refuse(run: RunState, pair: Pair, row: Row) -> Decision:
         violation = find_step_violation(run.facts, probe, wanted, run.goal)
         if violation is not None:
             return violation.to_refusal(evolve(probe, node=" and ".join(wanted.nodes)))
+        if serving := _serve_beside_outdated_peer(run, pair):
+            return serving
         if both_unmanaged_firewalls_block(run.facts, wanted):
             soon = min(ONE_ATTEMPT_SECONDS, wanted.connect_deadline)
             return refuse_if_firewalls_block(run, wanted) or Waiting(
@@ -292,6 +296,21 @@ def _wait_for_event_or_refuse(run: RunState, pair: Pair, row: Row) -> Decision:
             )
     deadline = wanted.connect_deadline if row.source in (Resource.CONNECTING, Resource.DEGRADED) else row.deadline
     return Waiting(row.event, row.because, deadline, wanted.name, wanted.nodes)
+
+
+def _serve_beside_outdated_peer(run: RunState, pair: Pair) -> ReadySteps | None:
+    """Promote the newer side once both have tried to connect in vain, so that clients need not wait for a cable."""
+    wanted, facts = pair.wanted, run.facts
+    sides = facts.resource_sides(wanted.name, wanted.nodes)
+    newer = next((side for side in sides if has_outdated_peer_in_sight(facts, wanted, side.node)), None)
+    if newer is None or pair.primary_sides or run.goal.direction is Direction.DOWN or wanted.to not in ("", newer.node):
+        return None
+    for side in sides:
+        sent = run.ledger.uptime_when_sent(Step(Action.CONNECT, side.node, wanted.name).key)
+        if sent is not None and facts.node(side.node).uptime - sent < ONE_ATTEMPT_SECONDS:
+            return None
+    answer = admit_steps(run, wanted, [step_for_side(BESIDE_OUTDATED, newer, wanted)])
+    return answer if isinstance(answer, ReadySteps) else None
 
 
 def _decide_when_no_row_applies(run: RunState, pair: Pair, state: Resource) -> Decision:

@@ -23,6 +23,7 @@ from states.arbiters.witness import rules as witness_rules
 from states.machines import degraded
 from states.machines.layer_state import describe_layer_using_resource
 from states.model.copy_age import (
+    has_outdated_peer_in_sight,
     has_served_alone,
     is_older_generation,
     is_outdated_or_inconsistent,
@@ -304,6 +305,8 @@ def _refuse_unless_peer_fenced(asked: RuleContext) -> Found:
     if _has_tie_breaker_quorum(asked.own_side):
         return None
     if asked.peer_side.node in asked.goal.skipped_off_nodes(asked.facts):
+        return None
+    if has_outdated_peer_in_sight(asked.facts, asked.wanted, asked.step.node):
         return None
     if asked.facts.node(asked.peer_side.node).reachable:
         return (f"{asked.peer_side.node} is not off: it answers", Advice("start both nodes", UP))

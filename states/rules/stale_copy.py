@@ -7,6 +7,7 @@ from states.arbiters.tickets import has_ticket, may_take_over_by_ticket
 from states.model.connection_settings import discarding_policies
 from states.model.copy_age import (
     attached_since_last_connection,
+    has_outdated_peer_in_sight,
     has_served_alone,
     is_older_generation,
     is_outdated_or_inconsistent,
@@ -33,6 +34,8 @@ def refuse_start_on_maybe_stale_copy(asked: RuleContext) -> tuple[str, Advice] |
     if old := old_copy(asked.facts.node(side.node), asked.wanted.name):
         return old[0], _advise_peer_or_risk(side.node, other, f"Files on {side.node} will be missing or damaged")
     if asked.wanted.is_link or has_quorum_without_peer(side):  # DRBD's quorum vouches for it
+        return None
+    if has_outdated_peer_in_sight(asked.facts, asked.wanted, side.node):
         return None
     if asked.wanted.needs_ticket:
         node = asked.facts.node(side.node)

@@ -46,11 +46,7 @@ DAYS, EVENTS_PER_FILE = 3, 10
 """Each size adds so many days, each with a version and a backup."""
 MOST_RUNS, ENOUGH_SECONDS = 3, 4.0
 NODE_PROGRAM = Path(commands_on_node.__file__).read_text()
-SERVE_ALONE = """set -e
-drbdadm up r0; drbdadm disconnect r0; drbdadm disk-options --fencing=dont-care r0; drbdadm primary --force r0
-if [ "$(blkid -p -o value -s TYPE /dev/drbd1)" = gfs2 ]; then options=lockproto=lock_nolock; else options=rw; fi
-mount -o "$options" /dev/drbd1 /mnt
-"""
+SERVE_ALONE = f"set -e\n{day.UP_ALONE}drbdadm primary --force r0{day.MOUNT_BY_HAND}"
 
 
 @frozen
@@ -153,7 +149,7 @@ class Office:
         for number, node in enumerate((N1, N2)):
             self.pair.lab.run(node, SERVE_ALONE, check=True, timeout=300)
             self.on_node(node, "write", "/mnt/files", number, self.size.files, 100)
-            self.pair.lab.run(node, "umount /mnt && drbdadm secondary r0", check=True, timeout=300)
+            self.pair.lab.run(node, "umount /mnt && udevadm settle && drbdadm secondary r0", check=True, timeout=300)
         self.pair.lab.heal()
 
     def cost_of(self, work: Callable[[], float]) -> Cost:

@@ -16,14 +16,11 @@ from tests.lab.task_pages import type_here
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 TOP = "/srv/files/files"
-FORCE = "drbdadm up r0; drbdadm disconnect r0; drbdadm disk-options --fencing=dont-care r0\n"
 MISTAKES = {
-    "forced twice": f"{FORCE}drbdadm primary --force r0; drbdadm secondary r0; drbdadm outdate r0; drbdadm primary --force r0",
-    "new metadata": f"drbdadm create-md --force r0; {FORCE}drbdadm primary --force r0",
+    "forced twice": f"{day.UP_ALONE}drbdadm primary --force r0; drbdadm secondary r0; drbdadm outdate r0; drbdadm primary --force r0",
+    "new metadata": f"drbdadm create-md --force r0; {day.UP_ALONE}drbdadm primary --force r0",
 }
-WRITE_ALONE = """
-if [ "$(blkid -p -o value -s TYPE /dev/drbd1)" = gfs2 ]; then options=lockproto=lock_nolock; else options=rw; fi
-mount -o "$options" /dev/drbd1 /mnt && cd /mnt/files
+WRITE_ALONE = f"""{day.MOUNT_BY_HAND}cd /mnt/files
 seq 5000 >new.txt; chown anna new.txt; echo victim >both.txt; cd /; umount /mnt
 """
 

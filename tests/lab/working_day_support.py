@@ -37,6 +37,12 @@ cp /usr/sbin/smbd /usr/sbin/plaind # the pair would take a second smbd for its o
 systemd-run -q -u plain --service-type=notify /usr/sbin/plaind -F --no-process-group -s /run/plain/smb.conf
 chmod 777 /srv/plain && exportfs -o rw,fsid=77 10.99.0.0/24:/srv/plain
 """
+UP_ALONE = "drbdadm up r0; drbdadm disconnect r0; drbdadm disk-options --fencing=dont-care r0\n"
+MOUNT_BY_HAND = """
+options=rw
+[ "$(blkid -p -o value -s TYPE /dev/drbd0)" != LVM2_member ] || options=loop,offset=1M,lockproto=lock_nolock
+mount -o "$options" /dev/drbd0 /mnt
+"""
 
 
 @frozen

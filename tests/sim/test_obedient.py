@@ -14,6 +14,7 @@ from orchestrator import advice_output
 from orchestrator.cli import status
 from states.health import boot_order
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
+from states.planning import pair as planning
 
 ONE, OTHER = "linux-nas01", "linux-nas02"
 EVERY = 23
@@ -148,3 +149,17 @@ def test_a_command_without_the_file_is_noticed(monkeypatch, tmp_path):
     real = advice_output.advice_argv_for_scripts
     monkeypatch.setattr(advice_output, "advice_argv_for_scripts", lambda advice, _: real(advice, None))
     assert "cluster.toml cannot be read" in by_name()[DEAD].walk(0, sources.status).why
+
+
+@pytest.mark.parametrize("pair", ["service with agents", "ours, DRBD 8.4", "ours, DRBD 9"])
+def test_a_node_that_reboots_beside_an_outdated_one_serves_before_the_cable_is_repaired(pair, monkeypatch):
+    start = by_name()[f"{pair}/the replication cable is cut, and the first node reboots"]
+    assert start.walk(0, sources.status).end is End.HEALTHY
+    monkeypatch.setattr(planning, "_serve_beside_outdated_peer", lambda *_: None)
+    assert "nothing is served" in start.walk(0, sources.status).why
+
+
+@pytest.mark.parametrize("mistake", ["primary --force", "create-md and primary --force"])
+def test_a_forced_standby_is_recovered_by_the_advice(mistake):
+    walk = by_name()[f"service with agents/the forum's `{mistake}` on the second node"].walk(0, sources.status)
+    assert walk.end is End.HEALTHY, "\n".join((walk.why, *walk.steps))
