@@ -49,6 +49,7 @@ from states.model.remedy import (
     ManualTask,
     ManualTaskKind,
     advise_decision,
+    advise_discarding,
     advise_repair,
     orchestrate_command,
 )
@@ -141,19 +142,13 @@ def _explain_wrong_way_resync(case: PairUnderDiagnosis) -> SummaryAndAdvice:
         return _explain_unknown_cause(case)
     good = next(side for side in case.sides if side is not old)
     one, other = (side.identifiers for side in (old, good))
-    save = ManualTask(
-        ManualTaskKind.DECIDE,
-        f"{old.node} may hold writes of its own: keep them first (orchestrate explain 'Save the victim')",
-        old.node,
-    )
     has_none = one is not None and other is not None and same_generation(one.current, other.current)
-    reconnect = f"drbdadm disconnect {name}; drbdadm connect --discard-my-data {name}"
-    type_next = Advice("", ("sh", "-c", reconnect), old.node, first=None if has_none else save)
+    type_next = advise_discarding(name, old.node, may_have_own_writes=not has_none)
     if case.common_drbd_generation is not DrbdGeneration.V9 or not old.attached:
         type_next = advise_decision(f"give {old.node} a new, blank disk", "replacing-a-disk")
     return (
-        f"{good.node} is UpToDate and has the good data; {old.node} is Outdated and has to be copied from it. Their "
-        "generation identifiers say the opposite, so DRBD refuses to connect",
+        f"{good.node} is UpToDate and has the good data; {old.node} is {old.disk.value} and has to be copied from it. "
+        "Their generation identifiers say the opposite, so DRBD refuses to connect",
         type_next,
     )
 

@@ -30,6 +30,7 @@ from states.machines.resource_pair import (
     to_handshake_side,
 )
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
+from states.model.copy_age import is_older_generation
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts
 from states.model.generation_identifiers import same_generation
 from states.model.layer_id import layer_id
@@ -53,6 +54,7 @@ D = DiskState
 NOT_REPLICATING = (ReplicationState.OFF, ReplicationState.UNKNOWN)
 AUTH_SETTINGS = frozenset({"shared-secret", "cram-hmac-alg"})
 PROTOCOL = "protocol version"
+INCONSISTENT_SOURCE_LINE = "I shall become SyncSource, but I am inconsistent"
 SPLIT_LINE = "Split-Brain detected but unresolved"
 HISTORY_SPLIT_ANSWERS = frozenset({"-100", "split-brain-disconnect"})
 """What the kernel answers in a split brain via history (8.4, 9)."""
@@ -203,12 +205,19 @@ class PairUnderDiagnosis:
 
 
 def outdated_side_with_good_peer(sides: tuple[ResourceOnNode, ResourceOnNode]) -> ResourceOnNode | None:
-    """The side that knows itself to be Outdated, where the other one is UpToDate."""
+    """The side that knows itself to be Outdated or Inconsistent, where the other one is UpToDate."""
     for old, good in (sides, sides[::-1]):
         mine = to_handshake_side(old)
-        if mine is not None and mine.disk is D.OUTDATED and good.disk is D.UP_TO_DATE:
-            return old
+        if mine is not None and mine.disk in (D.OUTDATED, D.INCONSISTENT) and good.disk is D.UP_TO_DATE:
+            return None if _was_outdated_by_mistake(old, good) else old
     return None
+
+
+def _was_outdated_by_mistake(old: ResourceOnNode, good: ResourceOnNode) -> bool:
+    """Whether the Outdated side has all that the other one has, and more. DRBD rightly copies from it."""
+    if old.disk is not D.OUTDATED or good.role is Role.PRIMARY or old.identifiers is None or good.identifiers is None:
+        return False
+    return is_older_generation(good.identifiers, old.identifiers)
 
 
 # -- what the data say -------------------------------------------------------------------------------------------------
@@ -260,6 +269,8 @@ def _would_resync_from_outdated(case: PairUnderDiagnosis) -> bool:
     old = outdated_side_with_good_peer(case.sides)
     if case.both_connected or old is None:
         return False
+    if old.disk is D.INCONSISTENT:  # DRBD 9, after `invalidate` on the side that was ahead
+        return old.peer_device.trouble is not None and INCONSISTENT_SOURCE_LINE in old.peer_device.trouble.text
     source = case.handshake_without_policies.source
     # the end of a resync: done over only from an UpToDate source
     unheard = any("missed-finish" in rule for rule in case.handshake_without_policies.rules)

@@ -258,7 +258,8 @@ def refusal_for_wait_timeout(
         for name in pair.wanted.nodes
         if facts.node(name).layer("port").detail
     )
-    said, advice = _diagnosis_if_informative(pair, facts)
+    have_not_met = state is S.SPLIT_BRAIN and all(side.trying for side in pair.sides)  # DRBD would have decided
+    said, advice = ("", None) if have_not_met else _diagnosis_if_informative(pair, facts)
     remedy = advice or task_then_retry_advice(
         ManualTask(ManualTaskKind.REPAIR_NETWORK, "check the replication network and every firewall between the nodes")
     )

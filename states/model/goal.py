@@ -320,6 +320,7 @@ class RunLedger:
     # resource, and where this run has saved and verified its victim's changes
     archives: tuple[tuple[str, str], ...] = ()
     ended: frozenset[StepKey] = field(default=frozenset())  # those in flight of which only the look is still to come
+    planned_connects: frozenset[str] = field(default=frozenset())  # resources; a plan expects a connect to succeed
 
     def archives_valid_after(self, steps: tuple[Step, ...]) -> tuple[tuple[str, str], ...]:
         """The archives that these steps leave valid: a side that has to be demoted was writing again since it was

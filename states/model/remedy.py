@@ -130,3 +130,11 @@ def reword_advice_for_status(remedy: str | Advice) -> Advice:
 def task_then_retry_advice(task: ManualTask, cost: str = "") -> Advice:
     """Return advice to do a task, and then to repeat the command that was refused."""
     return Advice(f"then {RUN_AGAIN_TEXT}", cost=cost, first=task, repeats=True)
+
+
+def advise_discarding(resource: str, node: str, *, may_have_own_writes: bool = True) -> Advice:
+    """Have DRBD 9 copy the other node over this one, whatever their generation identifiers say."""
+    keep = f"{node} may hold writes of its own: keep them first (orchestrate explain 'Save the victim')"
+    reconnect = f"drbdadm disconnect {resource}; drbdadm connect --discard-my-data {resource}"
+    first = ManualTask(ManualTaskKind.DECIDE, keep, node) if may_have_own_writes else None
+    return Advice("", ("sh", "-c", reconnect), node, first=first)

@@ -305,10 +305,13 @@ def _serve_beside_outdated_peer(run: RunState, pair: Pair) -> ReadySteps | None:
     newer = next((side for side in sides if has_outdated_peer_in_sight(facts, wanted, side.node)), None)
     if newer is None or pair.primary_sides or run.goal.direction is Direction.DOWN or wanted.to not in ("", newer.node):
         return None
-    for side in sides:
-        sent = run.ledger.uptime_when_sent(Step(Action.CONNECT, side.node, wanted.name).key)
-        if sent is not None and facts.node(side.node).uptime - sent < ONE_ATTEMPT_SECONDS:
-            return None
+    is_still_trying = wanted.name in run.ledger.planned_connects or any(
+        (key.action, key.resource) == (Action.CONNECT, wanted.name)
+        and facts.node(key.node).uptime - sent < ONE_ATTEMPT_SECONDS
+        for key, sent in run.ledger.sent
+    )
+    if is_still_trying:
+        return None
     answer = admit_steps(run, wanted, [step_for_side(BESIDE_OUTDATED, newer, wanted)])
     return answer if isinstance(answer, ReadySteps) else None
 

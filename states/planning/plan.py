@@ -223,8 +223,10 @@ def ledger_after_steps(ledger: RunLedger, steps: tuple[Step, ...]) -> RunLedger:
     """What a run is expected to remember of these steps."""
     chosen = {step.resource: step.node for step in steps if step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)}
     archives = {step.resource: PLANNED_ARCHIVE for step in steps if step.kind is SAVE}
+    connects = {step.resource for step in steps if step.kind is Action.CONNECT}
     return evolve(
         ledger,
+        planned_connects=ledger.planned_connects | connects,
         chosen=tuple({**dict(ledger.chosen), **chosen}.items()),
         archives=tuple({**dict(ledger.archives_valid_after(steps)), **archives}.items()),
     )

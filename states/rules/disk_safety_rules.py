@@ -9,7 +9,16 @@ from states.machines.resource_pair import are_both_sides_new, only_activity_log_
 from states.model.consent import Consent
 from states.model.copy_age import is_same_or_newer_generation
 from states.model.facts import DrbdGeneration
-from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command, task_then_retry_advice
+from states.model.remedy import (
+    STATUS,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    advise_discarding,
+    advise_script,
+    orchestrate_command,
+    task_then_retry_advice,
+)
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.state_enums import DiskContents, DiskState, MetadataState, Role
@@ -143,6 +152,16 @@ def _refuse_skip_sync_unless_zeroed(asked: RuleContext) -> Found:
     )
 
 
+def _advise_giving_up_inconsistent_side(asked: RuleContext) -> Advice | None:
+    """The way on if a side was invalidated while it was ahead. DRBD 9 does not copy to it unless it is told to."""
+    sides, name = asked.resource_pair.sides, asked.wanted.name
+    if {side.disk for side in sides} != {DiskState.INCONSISTENT, DiskState.UP_TO_DATE}:
+        return None
+    if any(side.identifiers is None for side in sides):
+        return None
+    return advise_discarding(name, next(side.node for side in sides if side.disk is DiskState.INCONSISTENT))
+
+
 def _refuse_unsafe_connect(asked: RuleContext) -> Found:
     if losses.is_connect_covered_by_consent(asked.discard_context):
         return None
@@ -175,7 +194,7 @@ def _refuse_unsafe_connect(asked: RuleContext) -> Found:
                 ManualTask(ManualTaskKind.REPAIR_NODE, "install the same version of DRBD on both nodes")
             )
             if len(known) > 1
-            else LOOK_AGAIN
+            else _advise_giving_up_inconsistent_side(asked) or LOOK_AGAIN
         )
         return (
             f"what DRBD would do when the two nodes connect cannot be predicted: {prediction.why}",
@@ -196,6 +215,12 @@ def _refuse_unsafe_connect(asked: RuleContext) -> Found:
         return f"{target.node} would be overwritten: {_describe_non_blank_disk(target)}", BOTH_INCONSISTENT
     marked = sum(side.out_of_sync or 0 for side in pair.sides)
     nine = any(asked.facts.node(name).generation is DrbdGeneration.V9 for name in asked.wanted.nodes)
+    source = None if prediction.source is None else pair.sides[prediction.source]
+    if nine and source is not None and source.disk is DiskState.OUTDATED and not pair.primary_sides:
+        name = asked.wanted.name
+        trust = f"drbdadm disconnect {name}; drbdadm primary --force {name} && drbdadm secondary {name}"
+        seen = f"{source.node} has the newest data but is marked Outdated, and DRBD 9 would pass that mark on"
+        return seen, advise_script(source.node, "to remove the mark", trust)
     if (
         nine
         and marked

@@ -1,5 +1,7 @@
 """Which lines of the kernel count as damage, and what a repair stops."""
 
+import subprocess
+
 import pytest
 
 from fixtures.rules import step_violation
@@ -7,6 +9,7 @@ from fixtures.sim.layers.service.serving import ServiceStack, service_config
 from fixtures.sim.layers.stack import SimStack
 from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.transport import SimTransport
+from orchestrator.abilities.fsck.checker import SCRIPT
 from orchestrator.abilities.symptoms.damage import BEGUN, PASSED, lines_since_passed_check
 from orchestrator.abilities.symptoms.kernel_lines import first_withdrawal
 from orchestrator.node.look_at_all import look_at_all_nodes
@@ -56,3 +59,36 @@ def test_fsck_may_write_only_after_both_nodes_have_unmounted(config, stack):
 
     play(0, act, config, make=stack)
     assert refusals == ["unmounted-for-repair", "unmounted-for-repair", None]
+
+
+CHECK_OF_A_GFS2_IN_USE = """\
+Starting pass1
+{}Reconciling bitmaps.
+pass1 completed in 0.013s
+Starting check_statfs
+The statfs file is wrong:
+
+Current statfs values:
+blocks:  237496 (0x39fb8)
+free:    206472 (0x32688)
+dinodes: 79 (0x4f)
+The statfs file was not fixed.
+fsck.gfs2 complete
+"""
+
+
+@pytest.mark.parametrize(
+    ("finding", "is_damage"),
+    [
+        ("", False),
+        ("Block 8776 (0x2248) bitmap says 1 (data) but FSCK saw 0 (free)\n", False),
+        ("Block 8776 (0x2248) bitmap says 0 (free) but FSCK saw 1 (data)\n", True),
+        ("Block 8775 (0x2247) bitmap says 3 (inode) but FSCK saw 0 (free)\n", True),
+        ("Inode #8761 (0x2239): Ondisk block count (99) does not match what fsck found (14)\n", True),
+        ("Link count inconsistent for inode 8761 (0x2239) has 5 but fsck found 1.\n", True),
+    ],
+)
+def test_a_late_count_of_free_blocks_is_no_damage(finding, is_damage):
+    call = ["bash", "-c", f"{SCRIPT}\nonly_free_space_is_miscounted"]
+    done = subprocess.run(call, input=CHECK_OF_A_GFS2_IN_USE.format(finding), text=True, check=False)
+    assert done.returncode == is_damage

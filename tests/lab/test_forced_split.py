@@ -27,9 +27,9 @@ seq 5000 >new.txt; chown anna new.txt; echo victim >both.txt; cd /; umount /mnt
 
 @pytest.mark.parametrize(("layout", "mistake"), [(day.BOTH_SERVE, "forced twice"), (day.ONE_SERVES, "new metadata")])
 def test_the_typed_advice_brings_the_files_back(layout, mistake, tmp_path, monkeypatch):
-    monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     with booted(tmp_path / "lab", LabSpec(flavour="full", memory=1000, disk=1200)) as lab:
+        monkeypatch.setenv("HOME", str(tmp_path))
+        monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
         pair = day.describe_pair(lab, tmp_path, layout)
         day.start_pair(pair)
         lab.run(N1, f"cd {TOP}; for one in theirs gone both last; do seq 3000 >$one.txt; sync; done", check=True)

@@ -34,15 +34,15 @@ def type_advice(pair, text, command, code=0):
     line = re.search(rf"orchestrate {command}[\w -]*", text)[0].strip()
     said = type_here(pair, f"{line} --yes" if "--repair" in line or "fence" in line else line, timeout=900)
     print(f"$ {line}\n{said.err}{said.out}")
-    assert said.code == code
+    assert said.code == code, pair.both("cat /var/lib/orchestrate/fsck.log; true")
     return said.out
 
 
 @pytest.mark.parametrize("layout", DAMAGE)
 def test_damage_is_an_alarm_until_it_is_repaired(layout, tmp_path, monkeypatch):
-    monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     with booted(tmp_path / "lab", LabSpec(flavour="full", memory=1000, disk=1200)) as lab:
+        monkeypatch.setenv("HOME", str(tmp_path))
+        monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
         pair = day.describe_pair(lab, tmp_path, layout)
         day.start_pair(pair)
         lab.run(N1, FILL, check=True)

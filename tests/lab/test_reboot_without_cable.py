@@ -14,9 +14,9 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 
 def test_it_serves_beside_its_outdated_peer(tmp_path, monkeypatch):
-    monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     with booted(tmp_path / "lab", LabSpec(flavour="full", memory=1000, disk=1200)) as lab:
+        monkeypatch.setenv("HOME", str(tmp_path))
+        monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
         pair, server = day.describe_pair(lab, tmp_path, day.ONE_SERVES), day.Server(day.ADDRESSES[day.ONE_SERVES])
         day.start_pair(pair)
         lab.cut(N2, "repl")

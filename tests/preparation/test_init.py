@@ -33,7 +33,6 @@ def with_disks_of(kib):
 
 def test_the_file_of_the_readme_is_the_one_that_init_writes(ask):
     (shown,) = re.findall(r"```toml\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
-    shown = shown.replace("sudo_without_password = true\n", "")  # still valid, but `init` does not write it
     assert render_new_pair(evolve(ask(), drbd_secret="made-up-by-init")).endswith(shown)  # noqa: S106 - as shown
 
 

@@ -162,7 +162,7 @@ def test_somebodys_data_in_danger_is_said_even_of_a_node_in_maintenance() -> Non
         ("suspect-identifiers", "suspect:r0", Severity.CRITICAL, "drbdadm secondary r0"),
         ("suspect-out-of-sync", "suspect:r0", Severity.CRITICAL, "decide which node"),
         ("frozen", "frozen:r0", Severity.CRITICAL, "drbdadm resume-io r0"),
-        ("unrelated", "unrelated:r0", Severity.CRITICAL, "orchestrate explain"),
+        ("unrelated", "unrelated:r0", Severity.CRITICAL, "recover-splitbrain r0 --plan"),
         ("stack-withdrawn", f"layer-failed:mount opt on {OTHER}", Severity.WARNING, "why GFS2 has given up"),
         ("stack-hung-mount", f"layer-down:corosync on {ONE}", Severity.WARNING, f"orchestrate fence {ONE}"),
     ],

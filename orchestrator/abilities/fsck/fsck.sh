@@ -6,6 +6,20 @@ report() { tail -n 12 "$FSCK_LOG_FILE"; printf '\n%s\n' "$1"; } # VERDICT
 broken() { tail -n 5 "$FSCK_LOG_FILE" >&2; return 1; }
 logged() { printf '$ %s\n' "$*" >>"$FSCK_LOG_FILE"; "$@" >>"$FSCK_LOG_FILE" 2>&1 </dev/null; } # COMMAND...
 
+# A GFS2 in use is like that: each node adds to the count of free blocks only now and then, and a deleted file keeps
+# its blocks while it is open. A line that is not known here counts as damage.
+only_free_space_is_miscounted() { # reads what `fsck.gfs2 -n` has said
+	local others
+	others=$(tr '\r' '\n' | grep -cvE \
+		-e '^(\$ .*|Initializing fsck|Validating resource group index\.|Level 1 resource group check: .*|\(level 1 passed\)| *)$' \
+		-e '^(Starting \w+|Reconciling bitmaps\.|\w+ completed in .*|[0-9]+ percent complete\.|fsck\.gfs2 complete)$' \
+		-e '^(Large file at .*|Checking .* of .* of file at .*)$' \
+		-e '^(The statfs file (is wrong:|was not fixed\.)|(Current|Calculated) statfs values:|(blocks|free|dinodes): .*)$' \
+		-e '^(Unlinked inode found at block .*|Block .* bitmap says [12] .* but FSCK saw 0 .*|Bitmap at block .* left inconsistent)$' \
+		-e '^(RG #.* (free|Inode) count inconsistent: .*|Resource group counts left inconsistent)$')
+	[ "$others" = 0 ]
+}
+
 check_snapshot() { # MOUNT GUARDED: MOUNT has replayed the journal. The guard of the snapshot ends processes that name GUARDED
 	local device type
 	device=$(findmnt -no SOURCE --mountpoint "$1") && type=$(findmnt -no FSTYPE --mountpoint "$1") || return
@@ -18,7 +32,8 @@ check_snapshot() { # MOUNT GUARDED: MOUNT has replayed the journal. The guard of
 	esac
 	case $type:$? in
 	*:0) report clean ;;
-	xfs:1 | gfs2:4 | ext?:4 | ext?:12) report damaged ;; # 12: e2fsck cannot go on without a correction
+	gfs2:4) if only_free_space_is_miscounted <"$FSCK_LOG_FILE"; then report clean; else report damaged; fi ;;
+	xfs:1 | ext?:4 | ext?:12) report damaged ;; # 12: e2fsck cannot go on without a correction
 	*) broken ;;
 	esac
 }
