@@ -47,6 +47,7 @@ KINDS: dict[str, tuple[dict[str, Any], str]] = {
         {"resource": "r0", "node": "a", "volumes": {"0": [[8, 1]]}},
         "repairs  r0: blocks of a that differ are saved, then overwritten",
     ),
+    "explained": ({"topic": "shares", "checksum": 1}, "explained shares"),
     "recount": ({}, "repairs are counted anew"),
     "kept": ({"resource": "r0", "node": "a", "place": "/x"}, "kept     r0: blocks of a in /x"),
 }

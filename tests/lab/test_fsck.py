@@ -26,7 +26,8 @@ DAMAGE = {
 
 
 def status(pair):
-    return type_here(pair, "orchestrate status").out
+    print(said := type_here(pair, "orchestrate status").out)
+    return said
 
 
 def type_advice(pair, text, command, code=0):
@@ -59,11 +60,10 @@ def test_damage_is_an_alarm_until_it_is_repaired(layout, tmp_path, monkeypatch):
         lab.run(N1, f"{DAMAGE[layout].format(inode=inode, device=device)} && {DROP_CACHES}", check=True)
         lab.run(N1, f"timeout 20 smbclient //localhost/files -U {day.USER}%{day.PASSWORD} -c 'del bad'")
         until(lambda: ALARM in alarms(pair), "the damage is named")
-        print(said := status(pair))
-        if "orchestrate fence" in said:
+        if "orchestrate fence" in (said := status(pair)):
             type_advice(pair, said, "fence")
             lab.power_on(N1)
-            until(lambda: "to check it" in status(pair).splitlines()[-1], "the pair serves again")
+            until(lambda: "type next: orchestrate fsck" in status(pair), "the pair serves again")
         if "fsck --repair" not in (said := status(pair)):
             type_advice(pair, said, "fsck", code=10)
         assert "is repaired" in type_advice(pair, status(pair), "fsck --repair")

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import base64
 import re
+import subprocess
 import time
 
 import pytest
 
+from fixtures.clients import own_programs
 from fixtures.lab.containers import containers
 from fixtures.lab.layout import CLIENT
 from fixtures.torture.versioned_server import BACKUP, START_REPOSITORY
@@ -134,7 +137,35 @@ def test_a_deleted_file_leaves_nothing_in_the_next_version(pair):
     assert kept < 25
 
 
-def test_the_working_week(pair):
+@pytest.fixture(scope="module")
+def editions(tmp_path_factory):
+    """Two archives of the same 100 files in each format: before and after an edit."""
+    packed = []
+    for edition in (0, 1):
+        own_programs.save_edition(top := tmp_path_factory.mktemp("formats"), 100, edition)
+        assert sum(one.stat().st_size > 0 for one in top.glob("*/*")) == 100 * len(own_programs.SCRIPTS)
+        packed.append(base64.b64encode(subprocess.check_output(["tar", "-czC", top, "."])).decode())
+    return packed
+
+
+def save_formats_again(pair, editions):
+    """The client saves the kinds at the same time, so that they share their flushes."""
+    top, unpack = "/srv/files/files/formats", "mkdir {0} && cd {0} && base64 -d | tar -xzm --no-same-owner"
+    for_all = "chgrp -R 60999 . && chmod -R g+rwX ."
+    pair.lab.run(serving(pair), f"{unpack.format(top)} && {for_all}", stdin=editions[0], check=True, timeout=900)
+    at = take(pair)
+    in_place = "ls | xargs -P0 -I KIND cp -r KIND /mnt/formats"
+    pair.lab.run(CLIENT, f"{unpack.format('/run/edited')} && {in_place}", stdin=editions[1], check=True, timeout=1500)
+    assert at in pair.run("versions", "list", "--json").json()["marked"]
+    take(pair)
+    assert (incidents(pair), can_write(pair)) == ([], True)
+    sums = "sha256sum */* | sort | sha256sum"
+    assert pair.sh(serving(pair), f"cd {top} && {sums}") == pair.sh(CLIENT, f"cd /run/edited && {sums}")
+    pair.lab.run(serving(pair), f"rm -r {top}", check=True, timeout=900)
+
+
+def test_the_working_week(pair, editions):
+    save_formats_again(pair, editions)
     fill_to(pair, 62)
     pair.both(": >/root/alerts")
     began = time.monotonic()

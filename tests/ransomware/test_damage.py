@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 from attrs import evolve
 
-from fixtures.clients import office_files, real_formats
+from fixtures.clients import office_files, own_programs, real_formats
 from orchestrator.abilities.ransomware.compare import find_damage
 from orchestrator.abilities.ransomware.undo import Undo
 from orchestrator.abilities.versions.copy_back import FAILED, KEPT, Changes, CopyBack
@@ -135,6 +135,17 @@ def test_saving_real_formats_again_is_no_damage_but_a_mass_change(office, kind):
     assert not office.judge()
     assert (office.watch.damaged, weight_by_comparison(office)) == ({}, 0)
     assert office.watch.take_mass_change(time.time()) is not None
+
+
+@pytest.mark.long
+def test_what_debians_programs_save_again_is_no_damage(office, tmp_path_factory):
+    own_programs.save_edition(office.now, 100, 0)
+    office.take()
+    own_programs.save_edition(edited := tmp_path_factory.mktemp("edited"), 100, 1)
+    for file in edited.glob("*/*"):
+        office.write(str(file.relative_to(edited)), file.read_bytes())
+    assert not office.judge()
+    assert (office.watch.damaged, weight_by_comparison(office)) == ({}, 0)
 
 
 @pytest.mark.parametrize("kind", [one for one in real_formats.FORMATS if one not in ("cad", "utf-16-le.txt")])

@@ -72,11 +72,11 @@ def test_it_is_used_or_refused(tmp_path: Path, name: str, use: Callable[[Path], 
 @pytest.mark.parametrize(
     ("seconds", "shown"),
     [
-        (0, "1970-01-01 00:00:00"),
-        (253402300799, "9999-12-31 23:59:59"),
+        (5 * 86400, "1970-01-0"),
+        (253401000000, "9999-12-1"),
         (253402300800, "253402300800 s after 1970"),
         (-(2**62), "after 1970"),
     ],
 )
 def test_a_file_may_be_from_any_year(seconds: int, shown: str) -> None:
-    assert shown in _format_timestamp(seconds * 10**9, exact=False)
+    assert shown in _format_timestamp(seconds * 10**9)

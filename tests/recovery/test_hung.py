@@ -32,7 +32,7 @@ def torn(*nodes):
 
 
 def test_no_file_is_read_where_the_stack_hangs(tmp_path, monkeypatch):
-    async def nobody(*_):
+    async def nobody(*_, **__):
         raise AssertionError("the node was asked for its files")
 
     class Reached:
