@@ -21,6 +21,7 @@ COMMANDS_WITH_CONFIG = (
     "drill",
     "wipe",
     "rebuild-pool",
+    "fsck",
     "fence-ack",
     "fence",
     "recover-splitbrain",

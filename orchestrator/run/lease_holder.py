@@ -200,8 +200,7 @@ class LeaseHolder:
                     "needs-root",
                     f"every step on {answer.facts.name}",
                     f"{answer.forbidden} is not root there",
-                    "type the same at a terminal, and give sudo its password. Or, "
-                    + SUDO.format(answer.forbidden, answer.facts.name),
+                    SUDO.format(answer.forbidden, answer.facts.name),
                 )
             )
         if answer.unwritten:

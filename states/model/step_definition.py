@@ -77,7 +77,7 @@ class StepKind:
     installs: bool = False  # it is about `orchestrate` itself on a node, and about no resource
     works_on: WorksOn | None = None  # its time limit begins again as long as that device works
     plain_name: str = ""  # for people, if `value` has a word of our own
-    stage: str = ""  # the stage that a file server's owner sees in its place, if it is a usual step
+    stage: str | None = None  # what a file server's owner sees in its place, if it is a usual step; "" for nothing
 
     @property
     def words(self) -> str:

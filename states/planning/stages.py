@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from states.abilities.recovery.steps import FORGET, RECORD_ARCHIVE
 from states.model.goal import Step
 from states.model.layer_id import layer_id
 from states.model.step_kinds import Action
@@ -31,7 +30,6 @@ STAGE_OF_KIND = {
     Action.TAKE_DOWN: REPLICATION[1],
     Action.PROMOTE: "",
     Action.DEMOTE: "",
-    **dict.fromkeys((RECORD_ARCHIVE, FORGET), ""),
 }
 
 
@@ -44,5 +42,6 @@ def stage_of(step: Step, *, has_shares: bool = True) -> str | None:
         both = SERVICE if both is SHARES and not has_shares else both
         words = both[kind is Action.STOP_LAYER] if both else None
     else:
-        words = STAGE_OF_KIND.get(kind, kind.stage or ("" if kind.only_records and not kind.destructive else None))
+        is_unremarkable = kind.only_records and not kind.destructive
+        words = STAGE_OF_KIND.get(kind, "" if kind.stage is None and is_unremarkable else kind.stage)
     return words and words.format(node=step.node)

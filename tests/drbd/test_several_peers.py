@@ -147,7 +147,9 @@ def alone(role: str, disk: str, peer: str) -> str:
     ],
 )
 @pytest.mark.parametrize("role", ["Primary", "Secondary"])
-def test_an_outdated_side_is_never_the_newer_one(outdated: str, own: bool, role: str) -> None:
+def test_an_outdated_side_is_newer_only_if_it_has_all_that_an_idle_peer_has(
+    outdated: str, own: bool, role: str
+) -> None:
     mark = "1" if role == "Primary" else "0"
     good = look(
         "fs1",
@@ -156,6 +158,9 @@ def test_an_outdated_side_is_never_the_newer_one(outdated: str, own: bool, role:
     )
     old = look("fs2", alone("Secondary", "Outdated", "fs1"), f"{outdated}:1:0:0:0:0:0:0:0:0:0:0:1")
     said = found(good, old)
+    if own and role == "Secondary":
+        assert said.kind is not Cause.WRONG_WAY, said
+        return
     assert said.kind is Cause.WRONG_WAY, said
     assert said.summary.startswith("fs1 is UpToDate and has the good data; fs2 is Outdated")
     assert "on fs2: sh -c 'drbdadm disconnect r0; drbdadm connect --discard-my-data r0" in said.advice_text

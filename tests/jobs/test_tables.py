@@ -11,6 +11,7 @@ from states.abilities.backup.restore import RestoreTarget
 from states.abilities.backup.table import BackupKind, BackupState, FileRestoreState, rebuild_state
 from states.abilities.drill.plan import DrillPlan
 from states.abilities.drill.table import Victim
+from states.abilities.fsck.table import Check, Repair
 from states.abilities.versions.table import VersionState, restore_state
 from states.machines.all_tables import JOBS, MACHINES
 from states.model.goal import RunState, Step
@@ -33,6 +34,8 @@ WAYS = [
     ("rebuild", rebuild_state("then", RESTORING, [HALF]), None, "restore_files"),
     ("rebuild", rebuild_state("then", None, [evolve(BLANK, restored="then")]), None, ""),
     ("backup-restore", FileRestoreState.WOULD_OVERWRITE, None, "keep_overwritten fetch_and_place"),
+    ("fsck", Check.NEEDS_SNAPSHOT, None, "take_snapshot check_snapshot remove_snapshot"),
+    ("fsck-repair", Repair.NEEDS_VERSION, None, "keep_version unmount run_fsck serve_again"),
     ("version", VersionState.UNTRIMMED, None, "trim take_snapshots finish_version"),
     ("restore", restore_state(discards=False, has_newer=True, destroys=True), None, "keep_present copy_back"),
     ("restore", restore_state(discards=False, has_newer=True, destroys=False), None, "copy_back"),

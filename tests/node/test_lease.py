@@ -144,9 +144,9 @@ def test_a_lease_is_renewed_while_the_other_node_hangs_and_while_a_long_step_run
     assert sorted(nodes.released) == ["a", "b"]
 
 
-def test_a_user_who_is_not_root_is_refused_with_the_line_for_sudo() -> None:
+def test_a_user_who_is_not_root_is_refused_with_advice_on_sudo() -> None:
     holder = LeaseHolder(cast(NodeScriptRunner, Hangs()), "one", SilentProgressListener())
-    with pytest.raises(RefusedError, match=r"admin ALL=\(root\)"):
+    with pytest.raises(RefusedError, match="if admin may use sudo on a"):
         holder.check_still_held(NodeReply(NodeFacts("a", Node.REACHABLE), forbidden="admin"))
 
 

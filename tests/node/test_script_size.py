@@ -15,7 +15,7 @@ OF_A_SERVICE = (look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVI
 SCRIPTS = tuple(dict.fromkeys((*OF_A_SERVICE, *RHCS_PROFILE.look_scripts, *RHCS_PROFILE.act_scripts)))
 HANDLER = sorted((*PACKAGE.glob("layers/fencing/handler/*.sh"), *PACKAGE.glob("arbiters/*/*.sh")))
 SCRIPTS += tuple(path.read_text() for path in HANDLER)
-MOST_BYTES = 121 * 1024
+MOST_BYTES = 122 * 1024
 """Of 128 KiB. The rest is for the steps, with the files that they write. A longer script is sent in pieces."""
 
 

@@ -53,6 +53,9 @@ SET_BY_PYTHON |= {
     "replaced",
     "most_files",
     "other_node",
+    "layout_tag",
+    "mounts_dir",
+    "whole",
 }
 SET_BY_PYTHON |= {name.lower() for name in take.FILES}
 FUNCTION = re.compile(r"^(\w+)\(\) \{(.*; \}$|(?s:.*?)^\})", re.MULTILINE)

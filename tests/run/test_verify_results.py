@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import anyio
+from attrs import evolve
 from prometheus_client.parser import text_string_to_metric_families
 
 from fixtures.sim.seeds import config_for
@@ -44,8 +45,10 @@ def verified(blocks: int, *, finished: bool = True, resource: str = "r0") -> dic
 def test_differing_blocks_are_alarmed_until_a_verify_finds_none(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
     reader, probe = VerifyResultReader(path), next(one for one in PROBES if one.name == "verifies")
+    config = config_for()
+    config = evolve(config, supervise=evolve(config.supervise, verify_days=0))
     question = Question(
-        SimpleNamespace(config=config_for()), ClusterFacts(), 0.0, read_verifies=lambda: KnownVerifies({}, reader.last)
+        SimpleNamespace(config=config), ClusterFacts(), 0.0, read_verifies=lambda: KnownVerifies({}, reader.last)
     )
 
     def alarms() -> list[str]:

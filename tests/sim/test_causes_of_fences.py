@@ -117,7 +117,7 @@ def test_only_a_fence_that_fails_or_hangs_needs_a_person_and_never_against_the_n
         facts = await look(scene)
         node = facts.node(asker)
         for age, said, task in (
-            (5, "", (ManualTaskKind.WAIT, "")),
+            (5, "", (ManualTaskKind.WAIT, asker)),
             (5, "no answer", (ManualTaskKind.SWITCH_OFF, victim)),
             (FENCE_SECONDS + 1, "", (ManualTaskKind.SWITCH_OFF, victim)),
         ):

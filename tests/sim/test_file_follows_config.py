@@ -59,6 +59,7 @@ def test_a_safeguard_goes_only_with_the_flag(keys):
         await scene.brought_up()
         before = files(scene)
         edit(scene, **keys)
+        scene.world.config = evolve(scene.world.config, given={"r0": frozenset(keys)})
         assert (await scene.up()).code == 3
         assert files(scene) == before
 

@@ -17,7 +17,7 @@ def test_the_first_up_and_a_move(tmp_path):
         first, move, verbose = ([line for line in one.err.splitlines() if "copying" not in line] for one in printed)
         assert "Starting the first copy, from linux-nas01 ..." in first
         assert not [line for line in first if "force primary" in line or " -> " in line]
-        assert move[1:] == [  # the simulated Samba cannot list open files, and the first line says so
+        assert move[1:-1] == [  # the other two lines say that the simulated Samba cannot be asked
             "Stopping the shares on linux-nas01 ...",
             "Unmounting the file system on linux-nas01 ...",
             "Mounting the file system on linux-nas02 ...",

@@ -243,7 +243,9 @@ def test_the_diagram_tells_who_moves(table: tuple[Row, ...]) -> None:
 
 def test_what_is_drawn_of_a_side_alone_is_what_it_does() -> None:
     plans = (
-        build_plan(each.goal, each.facts, each.ledger) for each in situations() if each.goal.degraded or each.goal.only
+        build_plan(each.goal, each.facts, each.ledger)
+        for each in situations()
+        if each.goal.degraded or each.goal.only or each.name == "outdated-peer-in-sight"
     )
     steps = {
         item.step.event: item.step.kind

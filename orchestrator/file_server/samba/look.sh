@@ -19,22 +19,22 @@ sessions() { # connections that are established to port 445 (hexadecimal 01BD): 
 }
 
 shares_below() { each_share_below print_share_and_modules "$@"; } # MOUNT...: SHARE|MODULES
-print_share_and_modules() { printf '%s|%s\n' "$share" "$modules"; }
+print_share_and_modules() { printf '%s|%s\n' "$1" "$2"; }
 
-# FUNCTION MOUNT...: called for each share in these file systems, of what `testparm -s` prints. It gets $share, $modules, and as $options the lines with a colon.
+# FUNCTION MOUNT...: called for each share in these file systems, of what `testparm -s` prints. It gets the name, the modules, and the lines with a colon.
 each_share_below() {
 	local for_share="$1" share='' where='' modules='' every='' options='' line
 	shift
 	while IFS= read -r line; do
 		case $line in
-		'['*']') ! is_in_mounts "$@" || "$for_share"; share=${line#?} where='' modules=$every options=''; share=${share%?} ;;
+		'['*']') ! is_in_mounts "$@" || "$for_share" "$share" "$modules" "$options"; share=${line#?} where='' modules=$every options=''; share=${share%?} ;;
 		'	path = '*) where=${line#*= } ;;
 		'	vfs objects = '*) modules=${line#*= }; [ "$share" != global ] || every=$modules ;;
 		*) case ${line%%=*} in *:*) options="$options$line
 " ;; esac ;;
 		esac
 	done
-	! is_in_mounts "$@" || "$for_share"
+	! is_in_mounts "$@" || "$for_share" "$share" "$modules" "$options"
 }
 is_in_mounts() { # MOUNT...: reads $where
 	local mount

@@ -3,7 +3,7 @@
 # SMB_CONF MOUNT...: under ctdb, each share in these mounts needs the module fileid, or the nodes lock different files. A share of ours also
 # needs the modules whose options it has. But `vfs objects` is one list, the last one written. So each share that lacks a module gets a list
 # of its own, with all that it has by smb.conf.
-share_modules() {
+share_modules() { # sets $needs_fileid for add_modules
 	local plain shown needs_fileid=''
 	plain=$1.plain; shift
 	grep -v 'vfs objects = fileid$' "$SHARES" >"$SHARES.plain"
@@ -22,8 +22,8 @@ share_modules() {
 	rm -f "$SHARES.plain" "$plain"
 }
 # As `each_share_below` calls it. Samba forgets a share's options with a colon when its section begins again.
-add_modules() { # reads $needs_fileid
-	local wanted="$modules"
+add_modules() { # SHARE MODULES OPTIONS; reads $needs_fileid
+	local share="$1" modules="$2" options="$3" wanted="$2"
 	case $options in *'full_audit:prefix = '*'orchestrate|'*) has_module "$wanted" full_audit || wanted="full_audit $wanted" ;; esac
 	case $options in *'syncops:onmeta = no'*) has_module "$wanted" syncops || wanted="${wanted% } syncops" ;; esac
 	[ -z "$needs_fileid" ] || has_module "$wanted" fileid || wanted="fileid $wanted"

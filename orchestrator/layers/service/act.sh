@@ -130,13 +130,13 @@ add_address() { # ADDRESS/PREFIX INTERFACE UNIT...: clients find them all
 	case $1 in
 	*:*) # the kernel itself tells the neighbours, once it has seen that nobody else has the address
 		printf 1 >"/proc/sys/net/ipv6/conf/$device/ndisc_notify"
-		ip addr add "$1" dev "$device" && await 5 is_settled "${1%/*}" && rebind_smbd ;;
-	*) ip addr add "$1" brd + dev "$device" && rebind_smbd && tell_neighbours "${1%/*}" "$device" ;;
+		ip addr add "$1" dev "$device" && await 5 is_settled "${1%/*}" && rebind_smbd "$smbd_unit" ;;
+	*) ip addr add "$1" brd + dev "$device" && rebind_smbd "$smbd_unit" && tell_neighbours "${1%/*}" "$device" ;;
 	esac
 }
-rebind_smbd() { # reads $smbd_unit. With `bind interfaces only`, smbd listens only at the addresses that were there at its start
-	[ -n "$smbd_unit" ] && smb_port_is_bound || return 0
-	service stop "$smbd_unit" && service start "$smbd_unit" && await 30 smb_port_is_bound
+rebind_smbd() { # UNIT, or "" for none. With `bind interfaces only`, smbd listens only at the addresses that were there at its start
+	[ -n "$1" ] && smb_port_is_bound || return 0
+	service stop "$1" && service start "$1" && await 30 smb_port_is_bound
 }
 is_settled() { case $(ip -o addr show to "$1") in *tentative*) return 1 ;; esac; }
 

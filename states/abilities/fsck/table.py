@@ -33,7 +33,7 @@ class Repair(Enum):
     MOUNTED = "Mounted"
     UNMOUNTED = "Unmounted"
     REPAIRED = "Repaired"
-    SERVED = "Served"
+    DONE = "Done"
 
 
 C, R, US, ONE = Check, Repair, TransitionTrigger.US, OnNodes.ONE
@@ -49,6 +49,6 @@ REPAIR = (
     Row("keep_version",    R.NEEDS_VERSION,  R.MOUNTED,      US, KEEP_VERSION,    ONE, because="fsck may drop damaged files", doing="taking a version"),
     Row("unmount",         R.MOUNTED,        R.UNMOUNTED,    US, UNMOUNT,         ONE, because="fsck needs the file system to itself", doing="stopping the shares"),
     Row("run_fsck",        R.UNMOUNTED,      R.REPAIRED,     US, RUN_FSCK,        ONE, because="the owner has asked for the repair", doing="running fsck"),
-    Row("serve_again",     R.REPAIRED,       R.SERVED,       US, SERVE_AGAIN,     ONE, because="the file system has passed its check", doing="starting the shares"),
+    Row("serve_again",     R.REPAIRED,       R.DONE,         US, SERVE_AGAIN,     ONE, because="the file system has passed its check", doing="starting the shares"),
 )
 # fmt: on

@@ -108,7 +108,7 @@ SAVE = StepKind(
     stage="Saving the files that {node} has changed",
 )
 RECORD_ARCHIVE = StepKind(
-    "record-archive", 30, of_recovery=True, rules=("one-victim",), takes=RecoveryRecord, effect=_after_record
+    "record-archive", 30, of_recovery=True, rules=("one-victim",), takes=RecoveryRecord, effect=_after_record, stage=""
 )
 _DISCARD_RULES = (
     "unknown-is-not-down",
@@ -146,7 +146,7 @@ DISCARD_COPY = StepKind(
     stage="Copying the other node's whole disk to {node}",
 )
 DISCARDS = DISCARD, DISCARD_COPY
-FORGET = StepKind("forget-recovery", 30, of_recovery=True, leaves_drbd_alone=True, effect=_with_records)
+FORGET = StepKind("forget-recovery", 30, of_recovery=True, leaves_drbd_alone=True, effect=_with_records, stage="")
 # until the manager's last monitor operation has ended
 PAUSE_MANAGER = StepKind(
     "pause-manager", 150, leaves_drbd_alone=True, takes=ManagedAs, effect=partial(_with_manager, paused=True)
