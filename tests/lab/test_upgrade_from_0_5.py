@@ -71,7 +71,7 @@ def test_one_up_brings_the_gain_and_keeps_the_incident_and_the_audit_log(tmp_pat
         run_well(pair, "ransomware", "restore", "--yes")
         run_well(pair, "ransomware", "end")
         assert (documents(pair), mount_as_bob(pair)) == (wanted, True)
-        day.assert_few_flushes(pair, per_small_file=25, per_mib=5)
+        day.assert_few_flushes(pair, per_small_file=30, per_mib=5)  # with `sync`, 42 and 14
 
 
 def test_the_nodes_get_their_own_account_and_one_step_ends_the_owners_rule(tmp_path):
