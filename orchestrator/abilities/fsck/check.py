@@ -57,7 +57,7 @@ class _SnapshotCheck:
         view, site = self.view, self.running.site
         for mount, folder in view.folders.items():
             site.watch.show_message(f"Checking the snapshot of {mount} on {view.node}. Clients go on working.")
-            call = "check_snapshot", folder, view.folder
+            call = "check_snapshot", folder, view.folder, self.running.resource
             self.results.append(await run_checker(site.remote.transport, view.node, mount, *call))
         if await view.used_percent() is None:
             raise failure("The check has no result", "the snapshot has run full", "type the same at a quieter time")

@@ -20,7 +20,8 @@ only_free_space_is_miscounted() { # reads what `fsck.gfs2 -n` has said
 	[ "$others" = 0 ]
 }
 
-check_snapshot() { # MOUNT GUARDED: MOUNT has replayed the journal. The guard of the snapshot ends processes that name GUARDED
+# After a withdrawal, each finding counts, because the damage may be in a deleted file, into which fsck does not look.
+check_snapshot() { # MOUNT GUARDED RESOURCE: MOUNT has replayed the journal. The guard of the snapshot ends processes that name GUARDED
 	local device type
 	device=$(findmnt -no SOURCE --mountpoint "$1") && type=$(findmnt -no FSTYPE --mountpoint "$1") || return
 	umount --all-targets "$device" && : >"$FSCK_LOG_FILE" || return
@@ -32,7 +33,7 @@ check_snapshot() { # MOUNT GUARDED: MOUNT has replayed the journal. The guard of
 	esac
 	case $type:$? in
 	*:0) report clean ;;
-	gfs2:4) if only_free_space_is_miscounted <"$FSCK_LOG_FILE"; then report clean; else report damaged; fi ;;
+	gfs2:4) if [ ! -e "$DAMAGE_DIR/$3" ] && only_free_space_is_miscounted <"$FSCK_LOG_FILE"; then report clean; else report damaged; fi ;;
 	xfs:1 | ext?:4 | ext?:12) report damaged ;; # 12: e2fsck cannot go on without a correction
 	*) broken ;;
 	esac
