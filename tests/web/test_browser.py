@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from attrs import define, evolve
 
+from fixtures.sim.clock import sleep
 from fixtures.web.browser import Browser
 from fixtures.web.serving import Show, serving
 from orchestrator.config import Config
@@ -29,6 +30,7 @@ from states.model.problem import Problem
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import ConnectionState, Direction, Layer
 from states.watch.cluster_snapshot import StateTransition
+from tests.sim.first_seconds_support import PAIRS, SAMPLE_SECONDS
 from tests.states.incidents_support import ALONE, LOST, STOPPED, WELL, watch
 from tests.states.take_over_readiness_support import FENCED_SERVICE, service_on_one
 from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot
@@ -493,3 +495,44 @@ def test_an_interrupted_restore_is_something_to_do_and_its_path_needs_a_login(pa
     page.see(facts, alarms=Assessment(page.config.build_goal(Direction.UP), facts).problems)
     page.until("files may be missing or half written")
     assert not any(words in text_of(page, "body") for words in ("Nothing to do", "salaries"))
+
+
+def texts_during(page: Opened, tmp_path: Path, pair: str, fault) -> list[str]:
+    """What the page says at each change, while a simulated pair has this fault."""
+    pictures = []
+
+    async def act(outputs):
+        await fault(outputs.scene)
+        for _ in range(200):
+            pictures.extend(one for one in outputs.pages() if not pictures or one is not pictures[-1])
+            await sleep(SAMPLE_SECONDS)
+
+    (tmp_path / "pair").mkdir()
+    PAIRS[pair](tmp_path / "pair", act, 1)
+    texts = []
+    for number, shown in enumerate(pictures):
+        page.put("NASCluster", evolve(shown, snapshot=evolve(shown.snapshot, doing=f"Picture {number}.")))
+        page.until(f"Picture {number}.")
+        texts.append(text_of(page))
+    return texts
+
+
+@pytest.mark.parametrize("pair", ["both serve", "one serves"])
+def test_a_pair_out_of_sight_is_no_outage(page: Opened, tmp_path: Path, pair: str) -> None:
+    async def lose_the_route(scene):
+        for index in (0, 1):
+            scene.world.management(index, works=False)
+
+    texts = texts_during(page, tmp_path, pair, lose_the_route)
+    assert "not known" in texts[-1]
+    assert not [text for text in texts if "outage" in text.lower() or "You have to act" in text]
+
+
+@pytest.mark.parametrize("pair", ["both serve", "one serves"])
+def test_a_take_over_asks_only_to_switch_the_dead_node_on(page: Opened, tmp_path: Path, pair: str) -> None:
+    async def cut_the_power(scene):
+        scene.stack.cut(0)
+
+    texts = texts_during(page, tmp_path, pair, cut_the_power)
+    assert f"switch {ONE} on" in texts[-1].replace("Switch", "switch")
+    assert not [text for text in texts if "You have to act" in text or " fence " in text or " fence-ack " in text]
