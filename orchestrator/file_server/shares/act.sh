@@ -4,13 +4,14 @@
 # A folder that cannot be made holds back neither the others nor a withdrawn right.
 # The functions below read $shares_gid and $shares_now.
 apply_shares() {
-	local shares_gid="$3" shares_code=0 shares_now="${admin_lines:-}" below
+	local shares_gid="$3" shares_code=0 shares_now="${admin_lines:-}" below made
 	make_shares_group "$2" "$3" || shares_code=1
 	# shellcheck disable=SC2086 # several words
 	[ -z "$5" ] || include_shares "$4" $5 || shares_code=1
 	shift 5
+	made=$(made_share_folders "$@")
 	while [ $# -ge 4 ]; do
-		[ "$4" = leave ] || (make_share_folder "$2" "$3" "$4") || { printf 'so the share %s is not ready\n' "$1"; shares_code=1; }
+		[ "$4" = leave ] || is_listed "2770 $2/$3" "$made" || (make_share_folder "$2" "$3" "$4") || { printf 'so the share %s is not ready\n' "$1"; shares_code=1; }
 		if [ "$4" = private ]; then below=/%u; else below=''; fi
 		shares_now="$shares_now
 $1|$2/$3$below
@@ -22,6 +23,24 @@ $1|$2/$3$below
 
 # LINES FUNCTION ARGUMENT...: into $admin_lines, a line NAME|admin ENTRY for each administrator. One who is connected stays root, so a share is closed if it loses such a line.
 with_admins() { local admin_lines="$1"; shift; "$@"; }
+
+# Looks at all folders at once, because five processes for each of fifty shares take seconds. A deeper path may have a link on its way.
+made_share_folders() { # [NAME MOUNT PATH HOW]...
+	local left="$(($# / 4))"
+	while [ "$left" -gt 0 ]; do
+		case $3 in '' | */*) ;; *) set -- "$@" "$2/$3" ;; esac
+		shift 4
+		left=$((left - 1))
+	done
+	[ $# -lt 2 ] || stat -c '%a %n' -- "$@" 2>/dev/null
+}
+is_listed() { # LINE LINES
+	case "
+$2
+" in *"
+$1
+"*) ;; *) return 1 ;; esac
+}
 
 make_share_folder() { # MOUNT PATH writable|make|private
 	local mode
@@ -45,9 +64,7 @@ reload_shares() { # a client keeps its connection, unless its share is gone, lie
 	local served
 	smbcontrol smbd reload-config || return
 	[ ! -r $SERVED_SHARES_FILE ] || while IFS= read -r served; do
-		case $shares_now in *"
-$served
-"*) ;; *) [ -z "$served" ] || smbcontrol -- smbd close-share "${served%%|*}" </dev/null || return ;; esac
+		[ -z "$served" ] || is_listed "$served" "$shares_now" || smbcontrol -- smbd close-share "${served%%|*}" </dev/null || return
 	done <$SERVED_SHARES_FILE
 	smbcontrol smbd close-denied-share '*' && mkdir -p "$RUN" && printf '%s' "$shares_now" >$SERVED_SHARES_FILE
 }
