@@ -69,6 +69,9 @@ def booted(folder: Path, spec: LabSpec) -> Iterator[Lab]:
     try:
         made.up(spec)
     except LabError as error:
+        if (folder / "lab.json").exists():  # a node that is only slow would run on
+            error.add_note(keep_logs_of_failure(made, "failure"))
+            made.down()
         if os.environ.get("CI"):
             raise
         pytest.skip(f"the lab cannot run here: {error}")
