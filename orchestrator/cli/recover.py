@@ -51,6 +51,7 @@ from orchestrator.cli.common import (
     read_config,
     require_known_node,
     require_known_resource,
+    verbose_option,
     wall_clock,
 )
 from orchestrator.cli.invocation import open_invocation
@@ -127,6 +128,7 @@ from states.rules.config_safety_rules import refuse_unsupported_definition
 @click.option("--apply-config", is_flag=True, help="Also change files on the nodes that differ from cluster.toml.")
 @click.option("--json", "as_json", is_flag=True, help="Print the assessment, or the outcome, as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
+@verbose_option
 @click.pass_obj
 def recover_splitbrain(
     obj: dict[str, Path | None],

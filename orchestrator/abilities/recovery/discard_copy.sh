@@ -12,5 +12,9 @@ is_down_and_unused() { # NAME MINOR DISK
 
 discard_copy() { # NAME MINOR DISK IDENTIFIERS: on all volumes
 	each is_down_and_unused "$@" && each still "$@" && each_volume forget_alone "$@" && drop_ticket "$1" || return
-	once_disk_is_free adm_with --force create-md "$1"
+	each_volume renew_metadata "$@"
+}
+
+renew_metadata() { # NAME MINOR DISK: drbdmeta refuses a physical volume whose size pvs does not tell it
+	once_disk_is_free with_lvm_on "$3" adm_with --force create-md "$1"
 }
