@@ -15,6 +15,7 @@ discard_copy() { # NAME MINOR DISK IDENTIFIERS: on all volumes
 	each_volume renew_metadata "$@"
 }
 
-renew_metadata() { # NAME MINOR DISK: drbdmeta refuses a physical volume whose size pvs does not tell it
-	once_disk_is_free with_lvm_on "$3" adm_with --force create-md "$1"
+# drbdmeta refuses a physical volume whose size pvs does not tell it, as for a shared volume group. The full copy brings LVM's label back.
+renew_metadata() { # NAME MINOR DISK
+	once_disk_is_free wipefs -a -q -t LVM2_member "$3" && once_disk_is_free adm_with --force create-md "$1"
 }
