@@ -287,7 +287,7 @@ def _wait_for_event_or_refuse(run: RunState, pair: Pair, row: Row) -> Decision:
         violation = find_step_violation(run.facts, probe, wanted, run.goal)
         if violation is not None:
             return violation.to_refusal(evolve(probe, node=" and ".join(wanted.nodes)))
-        if serving := _serve_beside_outdated_peer(run, pair):
+        if row.source is BESIDE_OUTDATED.source and (serving := _serve_beside_outdated_peer(run, pair)):
             return serving
         if both_unmanaged_firewalls_block(run.facts, wanted):
             soon = min(ONE_ATTEMPT_SECONDS, wanted.connect_deadline)
