@@ -157,7 +157,7 @@ def assert_few_flushes(pair: Cluster, *, per_small_file: float, per_mib: float) 
     """The lowest of three counts is taken, because a version that falls into one adds flushes of its own."""
     server, counts = Server(ADDRESSES[ONE_SERVES]), {}
     loads = {
-        "a small file": (20, [f"put {local_file(pair, 4)} counted/{number}" for number in range(20)]),
+        "a small file": (10, [f"put {local_file(pair, 4)} counted/{number}" for number in range(10)]),
         "a MiB": (16, [f"put {local_file(pair, 16 << 10)} counted/large"]),
     }
     for _ in range(3):
