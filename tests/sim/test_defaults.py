@@ -84,7 +84,7 @@ def test_a_running_pair_gets_only_a_secret_and_a_checksum(tmp_path, layout):
 def test_only_the_first_up_closes_a_cluster_toml_with_a_password_to_other_users(tmp_path):
     async def act(scene):
         pair, modes = Pair(scene, tmp_path), []
-        pair.terminal.config = with_keys(scene.world.config, shared_secret="a-word-of-the-owner")  # noqa: S106
+        pair.terminal.config = with_keys(scene.world.config, shared_secret="a-word-of-the-owner")  # noqa: S106 - fake
         pair.terminal.file.write_text('[resource.r0]\nshared_secret = "a-word-of-the-owner"\n')
         for command in ("plan", "up", "up"):
             pair.terminal.file.chmod(0o644)

@@ -170,7 +170,7 @@ class HttpServer:
             try:
                 with anyio.move_on_after(PATIENCE):
                     # anyio's `extra`, not a query of Django
-                    address = str(stream.extra(SocketAttribute.remote_address)[0])  # noqa: S610
+                    address = str(stream.extra(SocketAttribute.remote_address)[0])  # noqa: S610 - not Django's
                     client = await self._wrap_in_tls(stream)
                     events = await self._answer_one_request(client, address)
                 if events is not None:
