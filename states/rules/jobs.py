@@ -235,7 +235,8 @@ def _refuse_writes_on_secondary(asked: RuleContext) -> tuple[str, Advice] | None
 
 def _refuse_repair_while_mounted(asked: RuleContext) -> tuple[str, Advice] | None:
     layers = (asked.goal.stack or NO_STACK).layers_on_resource(asked.step.resource)
-    for mount, node in ((one, node) for one in layers if one.spec.name == "mount" for node in asked.wanted.nodes):
+    running = [node for node in asked.wanted.nodes if node not in asked.facts.nodes_fenced]
+    for mount, node in ((one, node) for one in layers if one.spec.name == "mount" for node in running):
         if (state := asked.facts.node(node).layer(mount.name).state) is not Layer.DOWN:
             return f"the {mount.name} on {node} is {state.value}", SEE_WHAT_RUNS
     return None

@@ -14,10 +14,11 @@ from orchestrator.abilities.symptoms.damage import BEGUN, PASSED, lines_since_pa
 from orchestrator.abilities.symptoms.kernel_lines import first_withdrawal
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
-from states.abilities.fsck.plan import goals_without_mounts, node_for_repair
+from states.abilities.fsck.plan import goals_without_mounts, node_for_repair, serving_goal
 from states.abilities.fsck.table import RUN_FSCK
 from states.model.goal import Step
 from states.model.state_enums import Direction
+from tests.sim.test_stack_by_hand import fence
 
 FATAL = "gfs2: fsid=nas:files.0: fatal: filesystem consistency error - inode = 4 2345"
 BEGINS, PASSES = BEGUN.format("r0"), PASSED.format("r0")
@@ -41,24 +42,28 @@ def test_a_withdrawal_counts_until_a_later_check_has_passed(log, counts):
     assert bool(first_withdrawal(lines, "nas:files")) is counts
 
 
+@pytest.mark.parametrize("is_other_off", [False, True])
 @pytest.mark.parametrize(("config", "stack"), [(stack_config(), SimStack), (service_config(), ServiceStack)])
-def test_fsck_may_write_only_after_both_nodes_have_unmounted(config, stack):
+def test_fsck_may_write_only_after_each_node_that_runs_has_unmounted(config, stack, is_other_off):
     goal, nodes = config.build_goal(Direction.UP), config.storage_nodes
     refusals = []
 
     async def act(scene):
+        remote = NodeScriptRunner(config, SimTransport(scene.world, "looks"), scene.world.now)
         await scene.brought_up()
-        for stop in (None, *goals_without_mounts(goal, "r0", nodes)):
+        if is_other_off:
+            assert await fence(scene, 0, "--node", nodes[1]) == 0
+            assert (await scene.operator.run(degraded=True)).code == 0
+        for stop in (None, *goals_without_mounts(goal, await look_at_all_nodes(remote), "r0", nodes)):
             assert stop is None or (await scene.operator.go(stop)).code == 0
-            facts = await look_at_all_nodes(
-                NodeScriptRunner(config, SimTransport(scene.world, "looks"), scene.world.now)
-            )
+            facts = await look_at_all_nodes(remote)
             step = Step(RUN_FSCK, node_for_repair(facts, "r0", nodes), "r0")
             refused = step_violation(facts, step, config.wanted_resource_state("r0"), goal)
             refusals.append(refused and refused.rule)
+        assert (await scene.operator.go(serving_goal(goal, facts))).code == 0
 
     play(0, act, config, make=stack)
-    assert refusals == ["unmounted-for-repair", "unmounted-for-repair", None]
+    assert refusals == ["unmounted-for-repair"] * (1 if is_other_off else 2) + [None]
 
 
 CHECK_OF_A_GFS2_IN_USE = """\

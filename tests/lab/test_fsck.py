@@ -8,7 +8,7 @@ import pytest
 
 from fixtures.lab import LabSpec
 from tests.lab import working_day_support as day
-from tests.lab.cluster import N1, booted
+from tests.lab.cluster import N1, N2, booted
 from tests.lab.office import until
 from tests.lab.smb_client import writing_to
 from tests.lab.task_pages import type_here
@@ -60,8 +60,10 @@ def test_damage_is_an_alarm_until_it_is_repaired(layout, tmp_path, monkeypatch):
         lab.run(N1, f"{DAMAGE[layout].format(inode=inode, device=device)} && {DROP_CACHES}", check=True)
         lab.run(N1, f"timeout 20 smbclient //localhost/files -U {day.USER}%{day.PASSWORD} -c 'del bad'")
         until(lambda: ALARM in alarms(pair), "the damage is named")
-        if "orchestrate fence" in (said := status(pair)):
-            type_advice(pair, said, "fence")
+        if layout == day.BOTH_SERVE:  # after the withdrawal, Linux hangs or crashes
+            until(lambda: re.search(f"orchestrate fence|switch {N1} on", status(pair)), "a restart is advised")
+            if "orchestrate fence" in (said := status(pair)):
+                type_advice(pair, said, "fence")
             lab.power_on(N1)
             until(lambda: "type next: orchestrate fsck" in status(pair), "the pair serves again")
         if "fsck --repair" not in (said := status(pair)):
@@ -70,3 +72,8 @@ def test_damage_is_an_alarm_until_it_is_repaired(layout, tmp_path, monkeypatch):
         assert (pair.sh(N1, SUMS).strip(), ALARM in alarms(pair)) == (sums, False)
         assert "maintenance" not in day.type_and_succeed(pair, "orchestrate status")
         assert "has no damage" in type_advice(pair, "orchestrate fsck", "fsck")
+
+        lab.power_off(N1)
+        until(lambda: f"Files are served by {N2}. {N1} is off" in status(pair), "the other node serves alone")
+        assert "has no damage" in type_advice(pair, "orchestrate fsck --repair", "fsck")
+        assert pair.sh(N2, SUMS).strip() == sums

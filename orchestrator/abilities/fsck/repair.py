@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from attrs import Factory, define, evolve
+from attrs import Factory, define
 
 from orchestrator.abilities.fsck.checker import Checked, Verdict, run_checker
 from orchestrator.abilities.symptoms.damage import begin_check, forget_damage
@@ -18,7 +18,7 @@ from orchestrator.node_call import complaint_of
 from orchestrator.run.job import RowWork, RunningJob, running_job
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import CommandExited
-from states.abilities.fsck.plan import goals_without_mounts, node_for_repair
+from states.abilities.fsck.plan import goals_without_mounts, node_for_repair, serving_goal
 from states.abilities.fsck.table import REPAIR, Repair
 from states.model.facts import ClusterFacts
 from states.model.job import JobKind
@@ -49,7 +49,7 @@ def can_take_version(config: Config, facts: ClusterFacts, resource: str) -> bool
 
 def require_repairable(config: Config, facts: ClusterFacts, resource: str) -> None:
     """Raises RefusedError if the file system could not be unmounted on each node, before anything is stopped."""
-    for goal in goals_without_mounts(config.build_goal(Direction.UP), resource, config.storage_nodes):
+    for goal in goals_without_mounts(config.build_goal(Direction.UP), facts, resource, config.storage_nodes):
         plan = build_plan(goal, facts)
         if plan.refused is not None:
             raise RefusedError(plan.refused)
@@ -89,13 +89,15 @@ class _Repair:
         config = self.typed.config
         self.running.leaves_work = True
         await self._change_maintenance(("", TAKEN_DOWN), MAINTENANCE_REASON)
-        for goal in goals_without_mounts(config.build_goal(Direction.UP), self.running.resource, config.storage_nodes):
+        up = config.build_goal(Direction.UP)
+        for goal in goals_without_mounts(up, self.running.facts, self.running.resource, config.storage_nodes):
             await reach_goal(self.typed, goal)
         self.running.facts = await look_at_all_nodes(self.running.site.remote)
 
     async def run_fsck(self) -> None:
         config, job, transport = self.typed.config, self.running.job, self.running.site.remote.transport
-        await begin_check(transport, config.storage_nodes, self.running.resource)
+        nodes = [name for name in config.storage_nodes if self.running.facts.node(name).reachable]
+        await begin_check(transport, nodes, self.running.resource)
         for mount, device in devices_of_mounts(config, self.running.resource, job.node).items():
             self.typed.screen.show_message(f"Repairing {mount} on {job.node}. With terabytes, that can take hours.")
             checked = await run_checker(transport, job.node, mount, "repair", f"{job.record_name}.job", device)
@@ -106,18 +108,17 @@ class _Repair:
                     f"read {RECORD_PATHS['FSCK_LOG_FILE']} on {job.node}, and then: orchestrate explain fsck",
                 )
             self.results.append(checked)
-        await forget_damage(transport, config.storage_nodes, self.running.resource)
+        await forget_damage(transport, nodes, self.running.resource)
 
     async def serve_again(self) -> None:
-        goal = evolve(self.typed.config.build_goal(Direction.UP), cluster="")
-        await reach_goal(self.typed, goal)
+        await reach_goal(self.typed, serving_goal(self.typed.config.build_goal(Direction.UP), self.running.facts))
         await self._change_maintenance((MAINTENANCE_REASON,), "-")
 
     async def _change_maintenance(self, old: tuple[str, ...], new: str) -> None:
         """A maintenance that the owner has begun stays as it is."""
         remote = self.running.site.remote
         for node in (await look_at_all_nodes(remote)).nodes:
-            if node.name in remote.config.storage_nodes and node.maintenance in old:
+            if node.reachable and node.name in remote.config.storage_nodes and node.maintenance in old:
                 outcome = await remote.set_maintenance_mark(node.name, new)
                 if not isinstance(outcome, CommandExited) or outcome.code:
                     what = f"{node.name} could not change its maintenance"

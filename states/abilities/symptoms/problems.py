@@ -156,7 +156,7 @@ def _damaged_file_systems(goal: Goal, nodes: Sequence[NodeSymptoms]) -> Iterator
         if goal.stack is None or not any(one.spec.name == "mount" for one in goal.stack.layers_on_resource(name)):
             advice = advise_decision("choose a time to check it, because clients are not served meanwhile", "fsck")
         elif worst.needs_repair:
-            cost = "No client is served until the repair has ended"
+            cost = "Clients cannot work while the repair runs"
             advice = Advice("to repair it", orchestrate_command("fsck", "--repair", name), cost=cost)
         else:
             advice = Advice("to check it, while clients go on working", orchestrate_command("fsck", name))
