@@ -38,6 +38,14 @@ def options_for_shares(config: Config, name: str) -> tuple[str, ...]:
     return *rights, "dirsync" if name in config.service else "sync"
 
 
+def needs_write_through(config: Config, name: str) -> bool:
+    """Whether the disks below this file system have to keep their write cache off."""
+    shares = [one for one in config.share.values() if one.filesystem == name]
+    is_exported = any(one.filesystem == name for one in config.export.values())
+    promises_nothing = bool(shares) and not is_exported and not any(one.sync for one in shares)
+    return not (config.filesystem[name].write_cache or promises_nothing or config.cluster.uses_cman)
+
+
 def is_sync_written(config: Config, name: str) -> bool:
     """Whether the owner has written `sync` or `dirsync` into the options of a service or a file system."""
     return any(one in FLUSH_EACH_NAME for one in _written_options(config, name).split(","))

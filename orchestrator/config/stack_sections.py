@@ -63,6 +63,9 @@ class FilesystemSection:
     cached_files: int = field(default=5000, kw_only=True)
     """If both nodes have more than about so many of the same files in memory, one empties its caches. That [keeps
     take-overs short](hazards.md#many-cached-files-on-gfs2). Values: 1000 to 1000000000, or 0 for no limit."""
+    write_cache: bool = field(default=False, kw_only=True)
+    """Whether the disks below it may [keep their write cache on](hazards.md#gfs2-and-a-disks-write-cache). That is safe
+    only if the cache outlasts a power cut, or with a UPS. Values: true, false."""
 
 
 @frozen

@@ -158,6 +158,7 @@ FOLDERS_WITH_PROBES: tuple[str, ...] = (
     "abilities.updates",
     "abilities.ups",
     "abilities.versions",
+    "abilities.write_cache",
     "file_server.ctdb",
     "file_server.flusher",
 )

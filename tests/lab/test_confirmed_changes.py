@@ -14,6 +14,7 @@ from fixtures.lab import LabSpec
 from fixtures.lab.layout import GFS2_PACKAGES
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.sim.layers.stage import stack_config
+from orchestrator.abilities.write_cache.probe import SCRIPT as WRITE_CACHE_SCRIPT
 from orchestrator.config.mount_options import mount_options
 from orchestrator.config.share import ShareSection
 from tests.lab.cluster import N1, booted
@@ -23,7 +24,9 @@ from tests.layers.shares.samba_support import Samba
 pytestmark = [pytest.mark.long, pytest.mark.timeout(7200)]
 
 SPEC = LabSpec(nodes=1, flavour="office", packages=GFS2_PACKAGES, disk=16384, memory=2000)
-ON_QEMU = LabSpec(nodes=1, flavour="office", packages=GFS2_PACKAGES, disk=16384, qemu=True, processors=1, pace=1)
+ON_QEMU = LabSpec(
+    nodes=1, flavour="office", packages=GFS2_PACKAGES, disk=16384, disks=3, qemu=True, processors=1, pace=1
+)
 KINDS = {
     "gfs2": ("64M", "mkfs.gfs2 -q -O -p lock_nolock -J 8", "commit=3000,statfs_quantum=3000,quota_quantum=3000"),
     "ext4": ("64M", "mkfs.ext4 -q -b 4096 -E lazy_itable_init=0", "commit=3000"),
@@ -109,7 +112,7 @@ def list_lost_changes(cases):
     return (f"cd /srv/files/{place(*case)}/folder; {CHANGES[case[2]][1]} || echo {place(*case)}" for case in cases)
 
 
-def lost_at_power_cut(lab, disk, cases):
+def lost_at_power_cut(lab, disk, cases, last_change="true"):
     samba = Samba(LabNode(lab))
 
     def run(*lines):
@@ -124,6 +127,7 @@ def lost_at_power_cut(lab, disk, cases):
     install_flusher(samba, SHARES, gfs2_mounts=on_gfs2, dirsync_mounts=[path for kind, path in known if kind != "gfs2"])
     wait_until_fast(samba, on_gfs2, 600)
     assert not run(*mount_clients(cases), *make_changes(cases), f"sleep {TIMER_SECONDS}", *list_lost_changes(cases))
+    run(last_change)
     lab.power_off(N1)
     lab.power_on(N1)
     lost = run(MOUNT_IMAGES, *(mount(*case) for case in cases), *list_lost_changes(cases)).split()
@@ -148,8 +152,39 @@ def test_a_power_cut_loses_nothing_that_a_safe_share_has_confirmed(tmp_path):
     assert NAMES <= {case[2] for case in lost if case[0] == "contents"} <= {*NAMES, "acl", "time"}
 
 
+GFS2_ON_LVM = """
+vgcreate -q {name} {disk}; lvcreate -qy -L 100M -n files {name}; mkfs.gfs2 -q -O -p lock_nolock -J 8 /dev/{name}/files
+mount --mkdir -t gfs2 -o noatime,{timers} /dev/{name}/files /srv/{name}; seq 3000 >/srv/{name}/old
+"""
+WRITE_CONTENTS = """
+exportfs -o rw,no_root_squash,fsid={fsid} 127.0.0.1:/srv/{name}; mount --mkdir -t nfs -o vers=4.2 127.0.0.1:/srv/{name} /mnt/{name}
+for one in $(seq 10); do cp /mnt/{name}/old /mnt/{name}/copy$one; done
+echo overwritten | dd of=/srv/{name}/old conv=notrunc,fdatasync status=none
+"""
+LIST_LOST_CONTENTS = """
+vgchange -qq -ay {name}; mount -t gfs2 /dev/{name}/files /srv/{name}; cd /srv/{name}
+grep -q overwritten old || echo old
+for one in $(seq 10); do seq 3000 | cmp -s - copy$one || echo copy$one; done
+"""
+
+
 def test_the_same_holds_on_disks_that_lose_their_cache(tmp_path):
-    kinds = ("gfs2", "ext4")
+    """A loop device is a cache that cannot be turned off. So contents on GFS2 are tried on disks of their own: one with
+    its cache off, as `up` leaves it, and one as the control."""
+    kinds, (images, *disks) = ("gfs2", "ext4"), ON_QEMU.devices()
+    every = product(("safe", "control", "nfs4"), kinds, CHANGES)
+    cases = [case for case in every if case[1:] not in product(["gfs2"], ("write", "copy"))]
+    groups = dict(zip(("through", "cached"), disks, strict=True))
     with booted(tmp_path / "lab", ON_QEMU) as lab:
-        lost = lost_at_power_cut(lab, ON_QEMU.devices()[0], list(product(("safe", "control", "nfs4"), kinds, CHANGES)))
+        node = Samba(LabNode(lab))
+        for name, disk in groups.items():
+            node.sh("set -e" + GFS2_ON_LVM.format(name=name, disk=disk, timers=KINDS["gfs2"][2]))
+        assert not node.sh(f"{WRITE_CACHE_SCRIPT}\nturn_caches_off /dev/through/files")
+        assert len(node.sh(f"{WRITE_CACHE_SCRIPT}\nlist_caching_disks /dev/cached/files").split()) == 1
+        writes = "".join(WRITE_CONTENTS.format(name=name, fsid=fsid) for fsid, name in enumerate(groups, 1000))
+        lost = lost_at_power_cut(lab, images, cases, writes)
+        lost_contents = {name: node.sh("set -e" + LIST_LOST_CONTENTS.format(name=name)).split() for name in groups}
+    print("lost contents:", lost_contents)
     assert_only_the_control_loses(lost, kinds)
+    assert not lost_contents["through"]
+    assert "old" in lost_contents["cached"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 
 import anyio
@@ -26,6 +27,7 @@ from orchestrator.abilities.up_down.introduction import Introduction
 from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.abilities.up_down.resync_wait import wait_for_resync
 from orchestrator.abilities.updates.hold_back import hold_back_updates
+from orchestrator.abilities.write_cache.probe import turn_write_caches_off
 from orchestrator.config import Config
 from orchestrator.errors import RefusedError
 from orchestrator.file_server.exports.leftovers import remove_leftover_exports
@@ -37,6 +39,7 @@ from orchestrator.file_server.users.spread import find_account_problems
 from orchestrator.layers.connections.catch_up import record_connections
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import ask_each
 from orchestrator.probes.probe import Question
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.engine import Engine, ResyncPatience
@@ -171,19 +174,29 @@ async def _facts_after_rehearsal(remote: NodeScriptRunner, facts: ClusterFacts, 
 
 
 async def _finish_up(remote: NodeScriptRunner, facts: ClusterFacts, now: float) -> list[Problem]:
-    """Give the standby the pair's users, have connections recorded, finish the shares, limit GFS2's cache, and hold
-    back automatic updates. Find addresses and numbers that are taken, shares that do not open, and kernels that leak."""
+    """Do and check all that is no step. The parts need nothing of each other, so they run at the same time."""
+    config, transport, question = remote.config, remote.transport, Question(remote, facts, now)
+    parts: dict[str, Callable[[], Awaitable[Iterable[Problem]]]] = {
+        "shares": partial(_finish_and_open_shares, remote, facts),
+        "addresses": partial(find_taken_addresses, remote, facts),
+        "connections": partial(record_connections, config, transport, facts),
+        "cached files": partial(install_cache_limit, config, transport, facts),
+        "write caches": partial(turn_write_caches_off, question),
+        "updates": partial(hold_back_updates, config, transport, facts),
+        "sudo": partial(find_sudo_rules, config, transport, facts),
+        "kernels": partial(find_leaking_kernels, question),
+    }
+    if config.prepare.sudo_without_password is False:  # `up` ends with the removal of those rules
+        del parts["sudo"]
+    found = await ask_each(parts, lambda name: parts[name]())
+    return [one for problems in found.values() for one in problems]
+
+
+async def _finish_and_open_shares(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
     accounts = await find_account_problems(AccountNodes(remote.config, remote.transport), facts, repair=True)
-    unrecorded = await record_connections(remote.config, remote.transport, facts)
     unfinished = await finish_shares(remote.config, remote.transport, facts)
-    unfinished += await install_cache_limit(remote.config, remote.transport, facts)
-    unfinished += await hold_back_updates(remote.config, remote.transport, facts)
-    if remote.config.prepare.sudo_without_password is not False:  # else `up` ends with their removal
-        unfinished += await find_sudo_rules(remote.config, remote.transport, facts)
     shares = await find_refusing_shares(remote.config, remote.transport, facts)
-    refusing = (one for one in shares if one.kind is SHARE_REFUSES)
-    leaking = await find_leaking_kernels(Question(remote, facts, now))
-    return [*refusing, *await find_taken_addresses(remote, facts), *accounts, *unrecorded, *unfinished, *leaking]
+    return [*(one for one in shares if one.kind is SHARE_REFUSES), *accounts, *unfinished]
 
 
 async def _run_engine(config: Config, engine: Engine) -> GoalReached:

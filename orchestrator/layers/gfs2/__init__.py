@@ -23,7 +23,7 @@ GFS2 = Subject(
         **{kind: _make_volume_layer_driver(kind) for kind in (*parse.VOLUME_READERS, "disks")},
     },
     look_script=read_scripts("layers/gfs2/look.sh"),
-    act_script=read_scripts("layers/gfs2/act.sh"),
+    act_script=read_scripts("abilities/write_cache/disks.sh", "layers/gfs2/act.sh"),
     look_calls=steps.volume_probe_argvs,
     files=files.lvm_files,
     programs=files.gfs2_programs,

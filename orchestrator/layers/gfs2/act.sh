@@ -74,13 +74,14 @@ make_gfs2() { # VG LV CLUSTER:NAME JOURNALS MIB MINOR; -K: discarding the whole 
 	mkfs.gfs2 -q -O -K $groups -p lock_dlm -t "$3" -j "$4" -J "$5" "/dev/$1/$2"
 }
 
-# VG LV MOUNT OPTIONS MINOR NODES MIB: a GFS2 that was not made here may have fewer journals than nodes that mount it. Only who has
+# VG LV MOUNT OPTIONS MINOR NODES MIB CACHES: a GFS2 that was not made here may have fewer journals than nodes that mount it. Only who has
 # it mounted can add some: the first one does, and who finds none free tries again meanwhile.
 start_mount() {
 	local there
 	forget_prepared "$3"
 	at_primary "$5" && mkdir -p "$3" && in_fstab "$1" "$2" "$3" "$4" || return
 	! have chattr || seal "$3" # after an umount by hand, smbd would confirm writes onto the root disk
+	[ "$8" != off ] || turn_caches_off "/dev/$1/$2" >/dev/null # `up` and `check` name a disk that refuses
 	there=$(journals "/dev/$1/$2")
 	if [ "$there" -ge "$6" ] || [ "$there" -eq 0 ]; then # 0: it cannot be counted; mount says what is wrong
 		mount_gfs2 "$@"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.config.mount_options import mount_options
+from orchestrator.config.mount_options import mount_options, needs_write_through
 from orchestrator.config.stack_sections import lvm_size_in_bytes
 from orchestrator.layers.expected_volume_and_service import DrbdDisk, ExpectedVolume
 from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
@@ -56,6 +56,7 @@ def volume_step_argv(kind: str, to: LayerStep) -> Call:
     vg, lv, minor = one.vg, one.lv, str(one.minor)
     journals = str(len(to.config.wanted_resource_state(section.resource).nodes))
     options, added_mib = mount_options(to.config, to.instance), str(max(section.journal, MIN_ADDED_JOURNAL_MIB))
+    caches = "off" if needs_write_through(to.config, to.instance) else "kept"
     starts: dict[str, Call] = {
         "vg": ("create_vg", vg, minor),
         "lockspace": ("start_lockspace", vg, minor),
@@ -63,7 +64,7 @@ def volume_step_argv(kind: str, to: LayerStep) -> Call:
         "lv": ("create_lv", vg, lv, section.size, minor),
         "active": ("start_active", vg, lv, minor),
         "gfs2": ("make_gfs2", vg, lv, one.table, journals, str(section.journal), minor),
-        "mount": ("start_mount", vg, lv, one.mount, options, minor, journals, added_mib),
+        "mount": ("start_mount", vg, lv, one.mount, options, minor, journals, added_mib, caches),
         "extended": ("start_extended", vg, lv, section.size, str(one.size), minor),
         "grown": ("start_grown", one.mount, minor),
     }

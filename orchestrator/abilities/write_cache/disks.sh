@@ -1,0 +1,39 @@
+# GFS2 flushes a disk's cache without waiting for a file's data (log_write_header in fs/gfs2/log.c), and not at all if no
+# metadata has changed (gfs2_fsync in fs/gfs2/file.c). So only a disk that writes through keeps what was confirmed.
+
+each_caching_disk() { # FOLDER FUNCTION: calls it with the folder of each disk with a write cache below this folder of /sys/class/block
+	local below mode is_disk=yes
+	for below in "$1"/slaves/*; do
+		[ -e "$below" ] || continue
+		is_disk=''
+		each_caching_disk "$below" "$2"
+	done
+	[ -n "$is_disk" ] || return 0
+	[ ! -e "$1/partition" ] || set -- "$(readlink -f "$1/..")" "$2"
+	case ${1##*/} in ubd*) return 0 ;; esac # User-Mode Linux announces a cache, but hands each write to its host
+	[ -r "$1/queue/write_cache" ] && read -r mode <"$1/queue/write_cache" && [ "$mode" = 'write back' ] || return 0
+	"$2" "$1"
+}
+
+each_caching_disk_of() { # DEVICE FUNCTION
+	local device
+	[ -e "$1" ] || return 0
+	device=$(readlink -f "$1") && each_caching_disk "/sys/class/block/${device##*/}" "$2"
+}
+
+name_disk() { printf '%s\n' "${1##*/}"; } # FOLDER
+
+# FOLDER: SATA, SAS and virtio have such a switch. Linux then asks the disk again, so `queue/write_cache` shows a refusal.
+turn_cache_off() {
+	local switch
+	for switch in "$1"/device/scsi_disk/*/cache_type "$1/cache_type"; do
+		[ ! -e "$switch" ] || echo 'write through' >"$switch"
+	done
+}
+
+list_caching_disks() { each_caching_disk_of "$1" name_disk; } # DEVICE
+
+turn_caches_off() { # DEVICE: prints the disks that keep their cache
+	each_caching_disk_of "$1" turn_cache_off
+	list_caching_disks "$1"
+}
