@@ -31,16 +31,31 @@ if TYPE_CHECKING:
 COMMANDS_BY_JOB = {
     "Every day": {
         "status": ("orchestrator.cli.status", "Show whether files are served, and the state of both nodes."),
-        "up": ("orchestrator.cli.up_down", "Start everything on both nodes, in the right order."),
-        "move": ("orchestrator.cli.move", "Move a service to the other node."),
-        "user": ("orchestrator.cli.users", "Add, list and remove the users of the shares, and set their passwords."),
-        "group": ("orchestrator.cli.users", "Add, list and remove groups of users."),
-        "versions": ("orchestrator.cli.versions", "Take, list and restore previous versions of the shares."),
-        "clients": ("orchestrator.cli.clients", "Show who is connected and who has a file open, or free a file."),
-        "audit": ("orchestrator.cli.audit", "Tell who has changed, moved or deleted a file. Changes nothing."),
-        "room": ("orchestrator.cli.room", "Show what fills the disk, by share, folder and owner, and what has grown."),
+        "up": ("orchestrator.subjects.up_down.command", "Start everything on both nodes, in the right order."),
+        "move": ("orchestrator.subjects.up_down.move_command", "Move a service to the other node."),
+        "user": (
+            "orchestrator.subjects.users.command",
+            "Add, list and remove the users of the shares, and set their passwords.",
+        ),
+        "group": ("orchestrator.subjects.users.command", "Add, list and remove groups of users."),
+        "versions": (
+            "orchestrator.subjects.versions.command",
+            "Take, list and restore previous versions of the shares.",
+        ),
+        "clients": (
+            "orchestrator.subjects.clients.command",
+            "Show who is connected and who has a file open, or free a file.",
+        ),
+        "audit": (
+            "orchestrator.subjects.audit.command",
+            "Tell who has changed, moved or deleted a file. Changes nothing.",
+        ),
+        "room": (
+            "orchestrator.subjects.contents.room_command",
+            "Show what fills the disk, by share, folder and owner, and what has grown.",
+        ),
         "history": (
-            "orchestrator.cli.history",
+            "orchestrator.subjects.history.command",
             "Tell the incidents of the last days, or write a report. Changes nothing.",
         ),
         "explain": ("orchestrator.cli.explain", "Explain a rule, an alarm or a word in a message, and what to do."),
@@ -50,33 +65,42 @@ COMMANDS_BY_JOB = {
         "plan": ("orchestrator.cli.plan", "Show what `up` would do now, step by step, and why. Changes nothing."),
         "check": ("orchestrator.cli.check", "Find dangers, and differences from cluster.toml. Changes nothing."),
         "check-files": (
-            "orchestrator.cli.check_files",
+            "orchestrator.subjects.contents.check_command",
             "Find the files that clients cannot use, and repair their names.",
         ),
         "wipe": ("orchestrator.cli.wipe", "Give up what is on a used disk, so that `up` takes it as blank."),
-        "domain": ("orchestrator.cli.domain", "Let the users of an Active Directory use the shares."),
+        "domain": ("orchestrator.subjects.domain.command", "Let the users of an Active Directory use the shares."),
         "completion": (
             "orchestrator.cli.completion",
             "Let your shell complete commands, nodes and resources; install the man pages.",
         ),
     },
     "After a failure": {
-        "fence": ("orchestrator.cli.fence", "Switch a node off, so that the other node can continue."),
-        "fence-ack": ("orchestrator.cli.fence", "Confirm that a node has no power, if no fence agent can."),
+        "fence": ("orchestrator.subjects.fencing.command", "Switch a node off, so that the other node can continue."),
+        "fence-ack": (
+            "orchestrator.subjects.fencing.command",
+            "Confirm that a node has no power, if no fence agent can.",
+        ),
         "recover-splitbrain": (
-            "orchestrator.cli.recover",
+            "orchestrator.subjects.splitbrain.command",
             "Repair a split brain: save one node's changes, then discard them.",
         ),
         "splitbrain": (
-            "orchestrator.cli.splitbrain",
+            "orchestrator.subjects.splitbrain.archives_command",
             "Show or restore what was saved before a split brain was repaired.",
         ),
         "ransomware": (
-            "orchestrator.cli.ransomware",
+            "orchestrator.subjects.ransomware.command",
             "Show what ransomware has damaged, restore it, or end the alarm.",
         ),
-        "fsck": ("orchestrator.cli.fsck", "Check the file system for damage while it is served, or repair it."),
-        "rebuild-pool": ("orchestrator.cli.rebuild_pool", "Make a node's failed thin pool again, from the other node."),
+        "fsck": (
+            "orchestrator.subjects.fsck.command",
+            "Check the file system for damage while it is served, or repair it.",
+        ),
+        "rebuild-pool": (
+            "orchestrator.subjects.versions.rebuild_pool_command",
+            "Make a node's failed thin pool again, from the other node.",
+        ),
         "journal": ("orchestrator.cli.journal", "Show what was done from this machine, and with what result."),
         "support-bundle": (
             "orchestrator.cli.support_bundle",
@@ -84,15 +108,30 @@ COMMANDS_BY_JOB = {
         ),
     },
     "Routine work": {
-        "down": ("orchestrator.cli.up_down", "Stop everything on both nodes or on one, in the right order."),
-        "restart": ("orchestrator.cli.up_down", "Restart the nodes one after the other, while the other one serves."),
-        "update": ("orchestrator.cli.update", "Install the nodes' updates, one node after the other."),
+        "down": (
+            "orchestrator.subjects.up_down.command",
+            "Stop everything on both nodes or on one, in the right order.",
+        ),
+        "restart": (
+            "orchestrator.subjects.up_down.command",
+            "Restart the nodes one after the other, while the other one serves.",
+        ),
+        "update": ("orchestrator.subjects.updates.command", "Install the nodes' updates, one node after the other."),
         "maintenance": ("orchestrator.cli.maintenance", "Tell the supervisor to leave a node alone."),
-        "drill": ("orchestrator.cli.drill", "Rehearse a take-over: crash the node that serves, and time the pause."),
-        "verify": ("orchestrator.cli.verify", "Compare every block of both nodes, while they serve."),
-        "speed": ("orchestrator.cli.speed", "Measure how fast the pair writes, and say what the limit is."),
-        "backups": ("orchestrator.cli.backups", "Start, list and stop backups, and print the sheet for a fire."),
-        "backup": ("orchestrator.cli.backup", "Run your own backup program on a snapshot."),
+        "drill": (
+            "orchestrator.subjects.drill.command",
+            "Rehearse a take-over: crash the node that serves, and time the pause.",
+        ),
+        "verify": ("orchestrator.subjects.verify.command", "Compare every block of both nodes, while they serve."),
+        "speed": (
+            "orchestrator.subjects.speed.command",
+            "Measure how fast the pair writes, and say what the limit is.",
+        ),
+        "backups": (
+            "orchestrator.subjects.backup.command",
+            "Start, list and stop backups, and print the sheet for a fire.",
+        ),
+        "backup": ("orchestrator.subjects.backup.own_program_command", "Run your own backup program on a snapshot."),
     },
     "Watching": {
         "watch": ("orchestrator.cli.watch", "Show the whole cluster live on one screen. Changes nothing."),

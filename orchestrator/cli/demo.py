@@ -12,13 +12,13 @@ import anyio
 import click
 
 from orchestrator.cli.common import ALWAYS_STAGES, connect_and_look_at_nodes
-from orchestrator.cli.move import move
 from orchestrator.cli.plan import plan
 from orchestrator.cli.status import status
-from orchestrator.cli.up_down import up
 from orchestrator.config import Config, load
 from orchestrator.drbd.forecasts import loss_of_serving_node
 from orchestrator.errors import ConfigError, OrchestrateError, StepFailedError
+from orchestrator.subjects.up_down.command import up
+from orchestrator.subjects.up_down.move_command import move
 
 if TYPE_CHECKING:
     from fixtures.lab import Lab

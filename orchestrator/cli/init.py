@@ -13,14 +13,10 @@ import anyio
 import click
 from attrs import evolve
 
-from orchestrator.abilities.backup.sheet import read_sheet
-from orchestrator.abilities.installation.fetch import fetch_config
-from orchestrator.abilities.installation.in_force import read_file_in_force
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_notice_on_terminal
 from orchestrator.cli.common import connect_to_nodes
 from orchestrator.cli.discover import BlankServersError, discover_cluster
-from orchestrator.cli.init_from_sheet import write_rebuilt_pair
 from orchestrator.cli.init_new_pair import NewPairOptions, require_usable_options, write_new_pair
 from orchestrator.cli.passwords import password_option, text_or_file
 from orchestrator.cli.status import status_to_json
@@ -33,6 +29,10 @@ from orchestrator.drbd.adopt.suggest_file_server import describe_file_server, su
 from orchestrator.drbd.adopt.suggest_services import suggested_service_toml
 from orchestrator.errors import ConfigError
 from orchestrator.node.look_at_all import look_at_all_nodes
+from orchestrator.subjects.backup.init_from_sheet import write_rebuilt_pair
+from orchestrator.subjects.backup.sheet import read_sheet
+from orchestrator.subjects.installation.fetch import fetch_config
+from orchestrator.subjects.installation.in_force import read_file_in_force
 from orchestrator.text.output_sections import OutputSections
 from states.model.copy_age import last_primary_nodes
 from states.model.facts import ClusterFacts

@@ -15,25 +15,6 @@ import anyio
 import click
 from attrs import evolve, frozen
 
-from orchestrator.abilities.preparation.hardware import (
-    FoundDisk,
-    Hardware,
-    Network,
-    has_own_cards,
-    parse_hardware,
-    replication_network,
-    shared_networks,
-)
-from orchestrator.abilities.preparation.look import ask_servers
-from orchestrator.abilities.preparation.new_config import (
-    LEAST_GFS2_MIB,
-    Address,
-    NewPair,
-    Protection,
-    default_name,
-    remarks_on,
-    render_new_pair,
-)
 from orchestrator.cli import init_safeguards as safeguards
 from orchestrator.cli.busy_notice import run_with_notice_on_terminal
 from orchestrator.cli.common import make_transport
@@ -44,6 +25,25 @@ from orchestrator.config.validate_shares import why_no_new_share
 from orchestrator.drbd.adopt.generate_config import SshDestination, ssh_only_config
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import ConfigError, UserDeclinedError
+from orchestrator.subjects.preparation.hardware import (
+    FoundDisk,
+    Hardware,
+    Network,
+    has_own_cards,
+    parse_hardware,
+    replication_network,
+    shared_networks,
+)
+from orchestrator.subjects.preparation.look import ask_servers
+from orchestrator.subjects.preparation.new_config import (
+    LEAST_GFS2_MIB,
+    Address,
+    NewPair,
+    Protection,
+    default_name,
+    remarks_on,
+    render_new_pair,
+)
 from states.model.size_format import format_size
 from states.model.sizes import MIB
 

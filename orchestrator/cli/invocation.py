@@ -10,7 +10,6 @@ from typing import TypeVar
 
 import anyio
 
-from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_to_nodes, journal_path, new_holder_and_run_id, shows_stages, wall_clock
 from orchestrator.config.sections import Config
@@ -18,6 +17,7 @@ from orchestrator.durable_files import owner_only_umask
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.job import JobSite, end_finished_restores
 from orchestrator.run.journal import Journal, close_unfinished_steps
+from orchestrator.subjects.up_down.invocation import Invocation
 from states.model.facts import ClusterFacts
 from states.model.job import JobKind
 from states.rules.jobs import seen_job

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from orchestrator.errors import ConfigError
-from orchestrator.file_server.users.valid_names import LONGEST_PASSWORD_BYTES, why_no_new_password, why_no_password
+from orchestrator.subjects.users.valid_names import LONGEST_PASSWORD_BYTES, why_no_new_password, why_no_password
 
 password_option = click.option("--password-stdin", is_flag=True, help="Read the password from stdin, and do not ask.")
 

@@ -12,13 +12,8 @@ import anyio
 import click
 from attrs import evolve
 
-from orchestrator.abilities.backup.nodes import nodes_with
-from orchestrator.abilities.gfs2_cache.new_pair import refuse_leaking_kernel
-from orchestrator.abilities.preparation.look import read_preparation_plan
-from orchestrator.abilities.versions.full_copy import full_copy_findings
 from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, read_config, read_config_to_apply
 from orchestrator.cli.error_report import ErrorReport
-from orchestrator.cli.migrate import show_migration
 from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goals_to_restart_node
 from orchestrator.drbd.definitions.checksum_line import without_checksum
@@ -26,7 +21,11 @@ from orchestrator.drbd.definitions.definition_problems import resource_file_path
 from orchestrator.errors import RefusedError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.render import print_plan
-from states.abilities.upgrade.plan import next_node_to_upgrade
+from orchestrator.subjects.backup.nodes import nodes_with
+from orchestrator.subjects.gfs2.leaking_kernel import refuse_leaking_kernel
+from orchestrator.subjects.preparation.look import read_preparation_plan
+from orchestrator.subjects.rhcs.migrate_command import show_migration
+from orchestrator.subjects.versions.full_copy import full_copy_findings
 from states.health.rhcs_migration import TARGET_PROFILES
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused
@@ -35,6 +34,7 @@ from states.model.state_enums import Direction, Layer
 from states.model.step_kinds import Action
 from states.planning.plan import Plan, PlanItem, append_plan
 from states.planning.plan import build_plan as make_plan
+from states.subjects.upgrade.plan import next_node_to_upgrade
 
 
 @click.command()

@@ -13,13 +13,13 @@ from typing import NamedTuple
 import anyio
 import click
 
-from orchestrator.abilities.installation.alerts_from_nodes import adopt_supervisor_environment, send_from_node
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_to_nodes, wall_clock
 from orchestrator.config import Config, load
 from orchestrator.errors import ConfigError, StepFailedError
 from orchestrator.node_call import ask_each
 from orchestrator.render import make_console, print_wrapped
+from orchestrator.subjects.installation.alerts_from_nodes import adopt_supervisor_environment, send_from_node
 from orchestrator.supervisor.listeners.alert_channels import senders_by_channel
 from orchestrator.supervisor.listeners.alerts import LIMIT, AlertMessage, NotDeliveredError
 from orchestrator.supervisor.listeners.heartbeat import heartbeat_receiver, send_heartbeat

@@ -13,7 +13,6 @@ import anyio
 import click
 from attrs import asdict, evolve
 
-from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.advice_output import (
     GIVEN_CONFIG_PATH,
     add_config_flag_to_commands,
@@ -34,13 +33,7 @@ from orchestrator.node.records import drill_to_json
 from orchestrator.probes.all_probes import gaps_among
 from orchestrator.probes.health import cluster_health, status_exit_code
 from orchestrator.render.addresses import addresses_to_json
-from states.abilities.drift.problems import drift_problems
-from states.abilities.drill.last import last_drill
-from states.abilities.installation.leadership import supervisor_status_of_nodes
-from states.abilities.preparation.plan import UNPREPARED
-from states.abilities.symptoms.problems import next_step_with_symptoms
-from states.abilities.verify.record import last_verifies
-from states.abilities.verify.rules import VerifyResult
+from orchestrator.subjects.verify.results import VerifyResultReader
 from states.diagnosis import Cause
 from states.health.assessment import Assessment
 from states.health.last_tests import last_successes
@@ -59,6 +52,13 @@ from states.model.state_enums import Direction, Layer
 from states.planning.next_step_advice import next_step
 from states.rules.jobs import unfinished_jobs
 from states.rules.other_cluster_managers import find_resource_manager
+from states.subjects.drift.problems import drift_problems
+from states.subjects.drill.last import last_drill
+from states.subjects.installation.leadership import supervisor_status_of_nodes
+from states.subjects.preparation.plan import UNPREPARED
+from states.subjects.symptoms.problems import next_step_with_symptoms
+from states.subjects.verify.record import last_verifies
+from states.subjects.verify.rules import VerifyResult
 from states.watch.state_colours import shown_state
 
 

@@ -30,11 +30,11 @@ from orchestrator.probes.all_probes import alarms_among, ask_probes
 from orchestrator.probes.probe import Question
 from orchestrator.supervisor.daemon import SupervisorDaemon, load_all_configs
 from orchestrator.text.wrap_text import one_sentence_per_line
-from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import SupervisorDecision
 from states.model.goal import RunLedger
 from states.model.problem import Problem
 from states.model.state_enums import Direction
+from states.planning.repair.limits import RepairHistory
+from states.planning.repair.plan import SupervisorDecision
 from states.watch.supervisor_decision import decide_alarms_and_repair
 
 

@@ -8,7 +8,6 @@ from pathlib import Path
 import anyio
 import click
 
-from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
     confirm_or_abort,
@@ -21,7 +20,8 @@ from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError
 from orchestrator.run.wipe import DiskToWipe, disks_to_wipe, wipe_disks
-from states.abilities.growth.steps import Disk
+from orchestrator.subjects.up_down.invocation import Invocation
+from states.subjects.growth.steps import Disk
 
 
 @click.command()

@@ -1,4 +1,4 @@
-"""Where a node has what `on_nodes` installs. The scripts in `orchestrator/abilities/installation` have the same paths."""
+"""Where a node has what `on_nodes` installs. The scripts in `orchestrator/subjects/installation` have the same paths."""
 
 from __future__ import annotations
 

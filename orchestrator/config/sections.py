@@ -11,8 +11,6 @@ from typing import Protocol
 
 from attrs import Factory, evolve, field, frozen
 
-from orchestrator.abilities.preparation.section import PrepareSection
-from orchestrator.arbiters.witness.section import WitnessSection
 from orchestrator.config.assumed_default import AssumedDefault
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.domain import DomainSection
@@ -36,11 +34,8 @@ from orchestrator.config.stack_sections import (
 )
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.config.versions import VersionsSection
-from states.arbiters.agents import AGENTS
-from states.arbiters.arbiter import Arbiter
-from states.arbiters.by_hand import BY_HAND, NO_ARBITER
-from states.arbiters.quorum.arbiter import QUORUM
-from states.arbiters.witness.arbiter import WITNESS
+from orchestrator.subjects.preparation.section import PrepareSection
+from orchestrator.subjects.witness.section import WitnessSection
 from states.model.goal import Goal, WantedResource
 from states.model.profiles import (
     ADDRESSES,
@@ -60,6 +55,11 @@ from states.model.quorum import IO_ERROR
 from states.model.running_config import ServiceRecord
 from states.model.sizes import WantedSizes
 from states.model.state_enums import Direction
+from states.subjects.fencing.agents import AGENTS
+from states.subjects.fencing.arbiter import Arbiter
+from states.subjects.fencing.by_hand import BY_HAND, NO_ARBITER
+from states.subjects.quorum.arbiter import QUORUM
+from states.subjects.witness.arbiter import WITNESS
 
 DLM_PORT, CTDB_PORT = 21064, 4379
 """Where the kernel's lock manager (fs/dlm/config.c) and ctdb (ctdb(7)) listen; neither is asked for another."""
@@ -562,6 +562,10 @@ class Config:
     def nodes_with_fence_agent(self) -> frozenset[str]:
         """Nodes that a program can switch off and on."""
         return frozenset(name for name in self.node_names if self.has_fence_agent(name))
+
+    def lvm_device(self, name: str) -> str:
+        """The device of a file system."""
+        return "/dev/{}/{}".format(*self.lvm_group_and_volume(name))
 
     def lvm_group_and_volume(self, name: str) -> tuple[str, str]:
         """The volume group and the logical volume of a file system."""

@@ -101,7 +101,7 @@ def find_config_problems(config: Config) -> list[str]:
     found += dns_client_address_problems(
         config.supervise.names, {name: config.node[name].address for name in config.storage_nodes}
     )
-    from orchestrator.arbiters.all_arbiters import DRIVERS  # the drivers need this package's sections first
+    from orchestrator.subjects.fencing.all_arbiters import DRIVERS  # the drivers need this package's sections first
 
     found += [] if found else [*on_nodes_problems(config), *DRIVERS[config.arbiter].problems(config)]
     found += [] if found else versions_problems(config)

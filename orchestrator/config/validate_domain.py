@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from orchestrator.config.domain import OTHER_IDS, DomainSection
 from orchestrator.config.sections import Config
-from states.file_server.domain.facts import ranges_overlap
 from states.model.distributions import all_unit_names
+from states.subjects.domain.facts import ranges_overlap
 
 DNS_LABEL = r"[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?"
 TAKEN_IDS = {

@@ -5,10 +5,10 @@ from __future__ import annotations
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.drbd.files import seconds_to_notice_lost_peer
-from states.abilities.repair.plan import RepairPolicies
 from states.health.what_if import Forecast, Forecaster
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Direction
+from states.planning.repair.plan import RepairPolicies
 
 JOURNAL_SECONDS, CTDB_SECONDS = 2.0, 3.0
 """What GFS2 usually needs to replay a lost node's journal, and then ctdb to rebuild its databases and move addresses."""

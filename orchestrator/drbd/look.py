@@ -33,7 +33,7 @@ from orchestrator.drbd.lost_bitmap import kib_lost_from_bitmap
 from orchestrator.drbd.proc_drbd import parse_proc_drbd
 from orchestrator.drbd.room import parse_room
 from orchestrator.drbd.stalled_resync import is_resync_stalled, parse_resync_rate
-from orchestrator.layers.firewall.parse import FirewallPortState, ProtocolAndPort, firewall_state_of_ports
+from orchestrator.subjects.firewall.parse import FirewallPortState, ProtocolAndPort, firewall_state_of_ports
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.facts import DrbdGeneration, LayerFact, NodeFacts

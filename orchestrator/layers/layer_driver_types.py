@@ -86,7 +86,7 @@ def _return_empty_tuple(*_: object) -> tuple[()]:
 
 @frozen
 class Subject:
-    """All that one folder of `orchestrator/layers` knows about its layers."""
+    """All that one folder of `orchestrator/subjects` knows about its layers."""
 
     layers: Mapping[str, LayerDriver] = field(factory=dict)
     look_script: str = ""

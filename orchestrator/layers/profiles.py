@@ -4,28 +4,27 @@ from __future__ import annotations
 
 import shlex
 from importlib import import_module
-from importlib.util import find_spec
 
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.file_server.ctdb import CTDB
-from orchestrator.file_server.domain.winbind import WINBIND
-from orchestrator.file_server.samba import SAMBA
-from orchestrator.file_server.settings import file_server_of_service
-from orchestrator.layers.cluster import CLUSTER
-from orchestrator.layers.cluster.parse import uptime_when_locks_hung
-from orchestrator.layers.fencing import FENCING
-from orchestrator.layers.fencing.files import FENCE_FOLDER
-from orchestrator.layers.gfs2 import GFS2
-from orchestrator.layers.gfs2.steps import drbd_disks_on, expected_volume
 from orchestrator.layers.layer_driver_types import ExpectedStack, LayerStep, Profile, Subject
 from orchestrator.layers.node_file import files_as_shell_arguments
-from orchestrator.layers.rhcs import RHCS
-from orchestrator.layers.service import SERVICE
-from orchestrator.layers.service.steps import expected_service
-from orchestrator.layers.setup import SETUP
 from orchestrator.layers.step_context import StepContext
+from orchestrator.subjects.cluster.layers import CLUSTER
+from orchestrator.subjects.cluster.parse import uptime_when_locks_hung
+from orchestrator.subjects.ctdb.layers import CTDB
+from orchestrator.subjects.domain.winbind import WINBIND
+from orchestrator.subjects.fencing.files import FENCE_FOLDER
+from orchestrator.subjects.fencing.layers import FENCING
+from orchestrator.subjects.gfs2.layers import GFS2
+from orchestrator.subjects.gfs2.steps import drbd_disks_on, expected_volume
+from orchestrator.subjects.rhcs.layers import RHCS
+from orchestrator.subjects.samba.layers import SAMBA
+from orchestrator.subjects.service.layers import SERVICE
+from orchestrator.subjects.service.steps import expected_service
+from orchestrator.subjects.settings.layers import file_server_of_service
+from orchestrator.subjects.setup.layers import SETUP
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact
@@ -39,12 +38,7 @@ from states.model.step_kinds import Action
 def _with_plain_layers(*subjects: Subject) -> tuple[Subject, ...]:
     """These subjects, and for each layer that none of them has, the `SUBJECT` of the folder with the layer's name."""
     plain = [row.name for row in PROFILES["modern"] if all(row.name not in one.layers for one in subjects)]
-    return (*subjects, *(import_module(_folder_of(name)).SUBJECT for name in plain))
-
-
-def _folder_of(layer: str) -> str:
-    of_file_server = f"orchestrator.file_server.{layer}"
-    return of_file_server if find_spec(of_file_server) else f"orchestrator.layers.{layer}"
+    return (*subjects, *(import_module(f"orchestrator.subjects.{name}.layers").SUBJECT for name in plain))
 
 
 MODERN_PROFILE = Profile(_with_plain_layers(SETUP, CLUSTER, GFS2, SAMBA, CTDB, WINBIND, FENCING))

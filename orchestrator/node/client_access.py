@@ -10,7 +10,7 @@ from attrs import frozen
 
 from orchestrator.config import Config
 from orchestrator.config.service import ServiceSection
-from orchestrator.layers.firewall.firewalld import Packet, firewalld_verdict, interface_towards
+from orchestrator.subjects.firewall.firewalld import Packet, firewalld_verdict, interface_towards
 from orchestrator.text.output_sections import OutputSections
 from states.health.boot_facts import FirewallBlockedService
 from states.model.distributions import all_unit_names

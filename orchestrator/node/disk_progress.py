@@ -14,10 +14,10 @@ from orchestrator.node_call import call_node
 from orchestrator.remote_command import Command
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, Outcome, OutcomeUnknown, Transport, TransportFailure
-from states.abilities.drift.steps import Retirement
 from states.model.goal import Step
 from states.model.profiles import layer_spec_by_name
 from states.model.step_definition import WorksOn
+from states.subjects.drift.steps import Retirement
 
 COUNT_SCRIPT = read_scripts("node/disk_counters.sh")
 SCRIPT = strip_shell_comments(read_scripts("node/disk_counters.sh", "node/disk_progress.sh"))

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.abilities.installation.parse import ExpectedInstallation, installation_facts
-from orchestrator.arbiters import all_arbiters
 from orchestrator.drbd.look import SCRIPT as DRBD_SCRIPT
 from orchestrator.drbd.look import (
     ExpectedResource,
@@ -20,17 +18,19 @@ from orchestrator.drbd.look import (
     read_resource_state,
 )
 from orchestrator.drbd.other_resources import resources_not_in_config
-from orchestrator.file_server.samba.parse import count_smb_sessions
-from orchestrator.layers.fencing.parse import parse_fencing_records, parse_last_fence
-from orchestrator.layers.firewall import FIREWALL
 from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import read_stack_layer_facts
-from orchestrator.layers.service.parse import programs_for_missing_units
-from orchestrator.layers.setup.parse import missing_programs
 from orchestrator.node.job_record import parse_jobs
 from orchestrator.node.other_managers import ConfiguredResource, find_other_cluster_managers
 from orchestrator.node.records import parse_node_records
 from orchestrator.node.supervisor_lock import parse_supervisor_lock
+from orchestrator.subjects.fencing import all_arbiters
+from orchestrator.subjects.fencing.parse import parse_fencing_records, parse_last_fence
+from orchestrator.subjects.firewall.layers import FIREWALL
+from orchestrator.subjects.installation.parse import ExpectedInstallation, installation_facts
+from orchestrator.subjects.samba.parse import count_smb_sessions
+from orchestrator.subjects.service.parse import programs_for_missing_units
+from orchestrator.subjects.setup.parse import missing_programs
 from orchestrator.text.output_sections import OutputSections, parse_seconds
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.consent import RecoveryRecord
@@ -42,7 +42,7 @@ from states.model.state_enums import Node
 SCRIPT = "\n".join(
     (
         read_scripts("node/look.sh", "node/look_managers.sh", "node/look_records.sh", "node/look_supervisor_lock.sh"),
-        read_scripts("node/look_job.sh", "node/load.sh", "abilities/installation/look.sh"),
+        read_scripts("node/look_job.sh", "node/load.sh", "subjects/installation/look.sh"),
         all_arbiters.LOOK_SCRIPT,
         FIREWALL.look_script,
         DRBD_SCRIPT,

@@ -8,9 +8,9 @@ from __future__ import annotations
 import anyio
 from attrs import evolve
 
-from orchestrator.layers.service import health_checks
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import script_output
+from orchestrator.subjects.service import health_checks
 from orchestrator.text.output_sections import BUSY_LINE
 from states.model.facts import ClusterFacts
 from states.model.service_checks import (

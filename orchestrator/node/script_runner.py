@@ -14,7 +14,6 @@ from typing import Protocol
 
 from attrs import field, frozen
 
-from orchestrator.abilities.installation.parse import ExpectedInstallation
 from orchestrator.config import Config
 from orchestrator.config.sections import service_records_from_config
 from orchestrator.drbd import steps as drbd
@@ -52,6 +51,7 @@ from orchestrator.node.steps import SCRIPT as ACT_SCRIPT
 from orchestrator.node.strip_comments import shorten_script, strip_shell_comments
 from orchestrator.node_call import call_node, script_output
 from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.subjects.installation.parse import ExpectedInstallation
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import decode_and_sanitize

@@ -4,20 +4,13 @@ from __future__ import annotations
 
 import shlex
 
-from orchestrator.abilities.drift import steps as drift
-from orchestrator.abilities.growth import steps as growth
-from orchestrator.abilities.installation import steps as installation
-from orchestrator.abilities.preparation import steps as preparation
-from orchestrator.abilities.recovery import steps as recovery
-from orchestrator.abilities.upgrade import steps as upgrade
-from orchestrator.arbiters import steps as arbiters
-from orchestrator.arbiters.witness import steps as witness
 from orchestrator.config import Config
 from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.step_call import OutgoingStep, StepCall
-from orchestrator.layers.firewall import FIREWALL
 from orchestrator.layers.step_context import StepContext
 from orchestrator.remote_command import Command, CommandEffect
+from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.firewall.layers import FIREWALL
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.goal import Step
@@ -27,9 +20,7 @@ from states.model.step_definition import StepKind
 SCRIPT = "\n".join((read_scripts("node/lease.sh"), FIREWALL.act_script, drbd.SCRIPT, read_scripts("node/records.sh")))
 """The functions that act on a node of any cluster. Those of a profile follow them."""
 CALLS: dict[StepKind, StepCall] = {
-    kind: call
-    for one in (drbd, arbiters, witness, recovery, drift, growth, upgrade, installation, preparation)
-    for kind, call in one.CALLS.items()
+    kind: call for calls in (drbd.CALLS, *exported_by_subjects("steps", "CALLS")) for kind, call in calls.items()
 }
 """How each kind of step is carried out."""
 UPLOAD_SECONDS = 600.0

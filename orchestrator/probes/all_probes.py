@@ -8,37 +8,23 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
-from importlib import import_module
 
 import anyio
 from attrs import evolve, frozen
 
-from orchestrator.abilities.preparation.look import read_package_plan, read_preparation_plan
-from orchestrator.abilities.symptoms.read import find_symptoms
-from orchestrator.abilities.verify.wanted_schedule import verify_schedule_of
 from orchestrator.config import Config
 from orchestrator.errors import OrchestrateError
-from orchestrator.file_server.users.node_calls import AccountNodes
-from orchestrator.file_server.users.spread import can_read_mounts, compare_accounts, reachable_storage_nodes
 from orchestrator.node.next_kernel import fetch_next_kernels
 from orchestrator.node.resync_readings import measure_resync_limits, running_resyncs
 from orchestrator.probes.clocks import CLOCKS, wary_of_clocks
 from orchestrator.probes.left_out import LEFT_OUT
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
-from states.abilities.preparation.plan import preparation_problems
-from states.abilities.symptoms.problems import ALARM_KINDS as SYMPTOM_KINDS
-from states.abilities.symptoms.problems import QUIET_SECONDS, is_explained_by_maintenance
-from states.abilities.verify.record import VerifyRecord
-from states.abilities.verify.rules import BLOCKS_DIFFER, blocks_differ_alarm
-from states.abilities.verify.schedule import VERIFY_OVERDUE, verify_overdue_alarm
-from states.file_server.users.problems import (
-    ACCOUNT_CONFLICT,
-    ACCOUNTS_BEHIND,
-    ACCOUNTS_EXPORTED,
-    ACCOUNTS_UNTRUSTED,
-    ACCOUNTS_WENT_BACK,
-    account_problems,
-)
+from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.preparation.look import read_package_plan, read_preparation_plan
+from orchestrator.subjects.symptoms.read import find_symptoms
+from orchestrator.subjects.users.node_calls import AccountNodes
+from orchestrator.subjects.users.spread import can_read_mounts, compare_accounts, reachable_storage_nodes
+from orchestrator.subjects.verify.wanted_schedule import verify_schedule_of
 from states.health.next_kernel import NEXT_KERNEL, leaking_kernel_finding, next_kernel_finding
 from states.health.unserved import SHARE_REFUSES
 from states.machines.resource import worst_pair
@@ -46,6 +32,20 @@ from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
 from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity, SideOf
 from states.model.remedy import CHECK, Advice
+from states.subjects.preparation.plan import preparation_problems
+from states.subjects.symptoms.problems import ALARM_KINDS as SYMPTOM_KINDS
+from states.subjects.symptoms.problems import QUIET_SECONDS, is_explained_by_maintenance
+from states.subjects.users.problems import (
+    ACCOUNT_CONFLICT,
+    ACCOUNTS_BEHIND,
+    ACCOUNTS_EXPORTED,
+    ACCOUNTS_UNTRUSTED,
+    ACCOUNTS_WENT_BACK,
+    account_problems,
+)
+from states.subjects.verify.record import VerifyRecord
+from states.subjects.verify.rules import BLOCKS_DIFFER, blocks_differ_alarm
+from states.subjects.verify.schedule import VERIFY_OVERDUE, verify_overdue_alarm
 from states.watch.resync_limit import RESYNC_SLOW
 
 
@@ -150,20 +150,6 @@ def _is_in_maintenance(facts: ClusterFacts) -> bool:
     return any(node.maintenance for node in facts.nodes)
 
 
-FOLDERS_WITH_PROBES: tuple[str, ...] = (
-    "abilities.backup",
-    "abilities.disks",
-    "abilities.gfs2_cache",
-    "abilities.preparation",
-    "abilities.updates",
-    "abilities.ups",
-    "abilities.versions",
-    "abilities.write_cache",
-    "file_server.ctdb",
-    "file_server.flusher",
-)
-"""Packages below `orchestrator` whose `probe.py` has `PROBES`."""
-
 _PLAIN_PROBES: tuple[Probe, ...] = (
     Probe(
         "symptoms",
@@ -221,7 +207,7 @@ _PLAIN_PROBES: tuple[Probe, ...] = (
     CLOCKS,
     LEFT_OUT,
     Probe("set-up", _ask_set_up, slow=True),
-    *(one for name in FOLDERS_WITH_PROBES for one in import_module(f"orchestrator.{name}.probe").PROBES),
+    *(one for probes in exported_by_subjects("probe", "PROBES") for one in probes),
 )
 PROBES = tuple(map(wary_of_clocks, _PLAIN_PROBES))
 

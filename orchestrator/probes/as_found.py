@@ -24,7 +24,7 @@ MIXED_SECTORS = ProblemKind("mixed-sectors", Severity.CRITICAL)
 HIDDEN_FILES = ProblemKind("hidden-files", Severity.NOTICE)
 
 
-SCRIPT = read_scripts("layers/look.sh", "layers/service/look_mount.sh", "layers/hidden_files.sh")
+SCRIPT = read_scripts("layers/look.sh", "subjects/service/look_mount.sh", "layers/hidden_files.sh")
 SECONDS_PER_MOUNT = 30.0
 
 

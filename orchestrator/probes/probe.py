@@ -10,9 +10,9 @@ from attrs import Factory, field, frozen
 from orchestrator.config import Config
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
-from states.abilities.verify.record import KnownVerifies
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind
+from states.subjects.verify.record import KnownVerifies
 
 
 @frozen

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from functools import partial
 from itertools import chain
 
-from orchestrator.abilities.snapshots.view import find_abandoned_snapshots
 from orchestrator.config import Config
 from orchestrator.node.fence_handler_limits import fetch_fence_handler_limits
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each
 from orchestrator.probes.drbd_settings import drbd_setting_findings
+from orchestrator.subjects.snapshots.view import find_abandoned_snapshots
 from states.health.fence_handler_limits import fence_handler_findings
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity

@@ -24,13 +24,6 @@ from orchestrator.render.next_step import next_step_lines
 from orchestrator.render.what_if import what_if_table
 from orchestrator.run.journal import Record, UnfinishedStep
 from orchestrator.text.wrap_text import one_sentence_per_line, wrap_to_width
-from states.abilities.drift.problems import STANDING_KINDS, drift_problems, why_takeover_is_disabled
-from states.abilities.drill.last import last_drill
-from states.abilities.installation.leadership import supervisor_status_of_nodes
-from states.abilities.rehearsal.problems import rehearsal_problems
-from states.abilities.symptoms.problems import next_step_with_symptoms
-from states.arbiters.by_hand import BY_HAND, NO_ARBITER
-from states.arbiters.quorum.messages import describe_tie_breaker_links, quorum_warnings
 from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import describe_awaited_event
@@ -69,6 +62,13 @@ from states.rules.config_safety_rules import find_unusable_definition
 from states.rules.jobs import advice_to_give_up, seen_job, unfinished_jobs
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.supervisor_limits import TAKEN_DOWN, refuse_node_in_maintenance
+from states.subjects.drift.problems import STANDING_KINDS, drift_problems, why_takeover_is_disabled
+from states.subjects.drill.last import last_drill
+from states.subjects.fencing.by_hand import BY_HAND, NO_ARBITER
+from states.subjects.installation.leadership import supervisor_status_of_nodes
+from states.subjects.quorum.messages import describe_tie_breaker_links, quorum_warnings
+from states.subjects.rehearsal.problems import rehearsal_problems
+from states.subjects.symptoms.problems import next_step_with_symptoms
 from states.watch.state_colours import (
     GOOD,
     HARMLESS_CAUSES,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import groupby
 
-from orchestrator.arbiters.all_arbiters import DRIVERS
 from orchestrator.config import Config, NodeSection, ResourceSection
+from orchestrator.subjects.fencing.all_arbiters import DRIVERS
 
 
 def config_summary_lines(config: Config) -> Iterator[str]:

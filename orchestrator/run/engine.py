@@ -19,7 +19,6 @@ from anyio.abc import TaskGroup
 from anyio.streams.memory import MemoryObjectReceiveStream
 from attrs import define, field
 
-from orchestrator.abilities.symptoms.failed_step import explain_and_record_failure
 from orchestrator.errors import LeaseYieldedError, OrchestrateError, RefusedError
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.follow.event_streams import DrbdEventReceived, DrbdEventStreams
@@ -42,8 +41,7 @@ from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.slow_nodes import SlowNodes
 from orchestrator.run.state_change_tracker import MoveTracker
 from orchestrator.run.step_executor import BatchResult, Saver, StepExecutor
-from states.abilities.recovery.steps import SAVE
-from states.abilities.symptoms.failed_step import StepFailed
+from orchestrator.subjects.symptoms.failed_step import explain_and_record_failure
 from states.diagnosis.stuck_refusals import refusal_for_layer_timeout, refusal_for_wait_timeout
 from states.machines.layer_state import readable_layers
 from states.machines.resource import classify_pair, worst_pair
@@ -73,6 +71,8 @@ from states.planning.during_resync import is_only_resync_left, is_wait_for_resyn
 from states.planning.follow_up_steps import PreparedPromotion, batch_follow_up_steps, prepare_promotion
 from states.planning.node_record_steps import pending_record_steps
 from states.rules.jobs import change_of_goal, without_job
+from states.subjects.splitbrain.steps import SAVE
+from states.subjects.symptoms.failed_step import StepFailed
 from states.watch.resync_progress import ResyncProgress
 
 UNSYNCED_RECORD_KINDS = frozenset({"looked", "awaits", "came", "moved", "known"})

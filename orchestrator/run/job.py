@@ -11,7 +11,6 @@ from typing import Any, NamedTuple, TypeVar
 import anyio
 from attrs import define, evolve, field, frozen
 
-from orchestrator.abilities.history.on_nodes import NodeHistoryError, append_history_on_node
 from orchestrator.errors import OrchestrateError, StepFailedError
 from orchestrator.node.lease import new_run_id, own_user_and_host
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -21,14 +20,15 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import StepExecutor
+from orchestrator.subjects.history.on_nodes import NodeHistoryError, append_history_on_node
 from orchestrator.tasks import background_tasks
-from states.abilities.history.records import Deed, DeedKind, JobEnd
 from states.model.facts import ClusterFacts
 from states.model.goal import Step
 from states.model.job import Job, JobKind
 from states.model.state_enums import Direction
 from states.model.state_table import Row, choose_row
 from states.rules.jobs import does_work_of, last_job_number, restores_left_by, with_earlier_restores
+from states.subjects.history.records import Deed, DeedKind, JobEnd
 
 Result = TypeVar("Result")
 

@@ -31,8 +31,8 @@ from orchestrator.durable_files import write_atomically
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import is_other_live_local_holder
 from orchestrator.text.redact import redact_secrets_in_json
-from states.abilities.recovery.steps import DISCARDS
 from states.model.generation_identifiers import Identifiers
+from states.subjects.splitbrain.steps import DISCARDS
 
 Record = dict[str, Any]
 NEWER_FORMAT_PREFIX = re.compile(rb"v(\d+) ")

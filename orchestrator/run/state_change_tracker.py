@@ -9,7 +9,6 @@ from enum import Enum
 
 import anyio
 
-from states.abilities.recovery.table import current_recovery_stage, recovery_case_for
 from states.machines.resource import HEALTHY, UNCERTAIN_STATES, classify_pair, worst_pair
 from states.machines.state_tracker import StateChanged, StateTracker
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts
@@ -20,6 +19,7 @@ from states.model.quorum import is_primary_without_quorum
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Resource, Role
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
+from states.subjects.splitbrain.table import current_recovery_stage, recovery_case_for
 from states.watch.resync_progress import ResyncProgress
 
 COPYING = frozenset({ReplicationState.SYNC_SOURCE, ReplicationState.SYNC_TARGET})

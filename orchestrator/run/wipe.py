@@ -14,8 +14,6 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import StepExecutor
-from states.abilities.growth.rules import BLANK
-from states.abilities.growth.steps import TABLE, WIPE, Disk, Size
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger, RunState, Step
 from states.model.resource_on_node import DrbdVolume
@@ -29,6 +27,8 @@ from states.rules.node_reachability import (
     refuse_wrong_machine,
     task_to_switch_on,
 )
+from states.subjects.growth.rules import BLANK
+from states.subjects.growth.steps import TABLE, WIPE, Disk, Size
 
 
 @frozen

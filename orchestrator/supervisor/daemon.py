@@ -19,12 +19,6 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import define, evolve, field
 
-from orchestrator.abilities.history.recorder import HistoryRecorder
-from orchestrator.abilities.history.standby import StandbyHistory
-from orchestrator.abilities.rehearsal.node_calls import TrialRunner
-from orchestrator.abilities.rehearsal.read_only_disk import cover_read_only_folders
-from orchestrator.abilities.rehearsal.rehearser import Rehearser
-from orchestrator.abilities.verify.scheduler import VerifyScheduler
 from orchestrator.config import Config
 from orchestrator.config.folder import load_each
 from orchestrator.config.on_node_paths import NODE_CONFIG
@@ -40,6 +34,12 @@ from orchestrator.probes.probe import Question
 from orchestrator.probes.probe_alarms import create_probe_alarms
 from orchestrator.probes.viewer import ViewerProbes
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
+from orchestrator.subjects.history.recorder import HistoryRecorder
+from orchestrator.subjects.history.standby import StandbyHistory
+from orchestrator.subjects.rehearsal.node_calls import TrialRunner
+from orchestrator.subjects.rehearsal.read_only_disk import cover_read_only_folders
+from orchestrator.subjects.rehearsal.rehearser import Rehearser
+from orchestrator.subjects.verify.scheduler import VerifyScheduler
 from orchestrator.supervisor import systemd_notify
 from orchestrator.supervisor.config_change_alarm import COMPARE_SECONDS, ConfigChangeAlarm
 from orchestrator.supervisor.lead import LeadWaiter, Turn

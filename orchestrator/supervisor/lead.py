@@ -8,15 +8,17 @@ from collections.abc import Callable
 import anyio
 from attrs import define, evolve, field, frozen
 
-from orchestrator.abilities.history.standby import StandbyHistory
 from orchestrator.config.digest import config_digest
 from orchestrator.node.follow.follower_messages import StreamBroken
 from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.subjects.history.standby import StandbyHistory
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.supervisor import snapshot_with_alarms
-from states.abilities.history.records import HistoryRecord
-from states.abilities.installation.leadership import (
+from states.model.generation_identifiers import Identifiers
+from states.model.state_enums import Direction
+from states.subjects.history.records import HistoryRecord
+from states.subjects.installation.leadership import (
     LEAVING_UNSEEN,
     is_lead_free,
     is_leader_only_late,
@@ -24,8 +26,6 @@ from states.abilities.installation.leadership import (
     leaders_seen,
     rank_of_host,
 )
-from states.model.generation_identifiers import Identifiers
-from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 STEADY_SECONDS = 3.0

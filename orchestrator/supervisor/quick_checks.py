@@ -14,14 +14,14 @@ from anyio.abc import TaskGroup
 from attrs import define, field
 
 from orchestrator.config.service import ServiceSection
-from orchestrator.layers.service.health_checks import SMB_PORT, HealthCheck, health_checks_of
 from orchestrator.node_call import run_program
 from orchestrator.remote_command import Command
+from orchestrator.subjects.service.health_checks import SMB_PORT, HealthCheck, health_checks_of
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, Transport
 from states.model.service_checks import CheckOutcome, CheckRound, CheckRoute
 
-SCRIPT = read_scripts("layers/service/quick_checks.sh")
+SCRIPT = read_scripts("subjects/service/quick_checks.sh")
 PING_SECONDS = 2.5
 """Less than the pause between two rounds, so that a missing answer starts a round no later than it would have come."""
 SMBD_LIMIT_SECONDS, SMBD_AT_REST_SECONDS = 1.0, 60.0

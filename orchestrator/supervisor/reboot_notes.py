@@ -8,7 +8,7 @@ from attrs import define, field
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import Transport
-from states.abilities.installation.facts import RebootNote
+from states.subjects.installation.facts import RebootNote
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.planned_reboot import note_changes
 

@@ -10,13 +10,12 @@ import anyio
 from attrs import Factory, define, field
 
 from orchestrator.config.service import ServiceSection
-from orchestrator.layers.service.health_checks import checked_addresses
 from orchestrator.node.run_health_checks import run_health_check_round
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.subjects.service.health_checks import checked_addresses
 from orchestrator.supervisor.observe.address_silence import AddressSilenceDetector
 from orchestrator.supervisor.observe.stalls import KEPT_STALLS
 from orchestrator.supervisor.quick_checks import QuickChecks
-from states.abilities.history.records import Pause
 from states.model.service_checks import (
     CheckHistory,
     CheckRoute,
@@ -24,6 +23,7 @@ from states.model.service_checks import (
     choose_checker_and_server_nodes,
     is_server_lost,
 )
+from states.subjects.history.records import Pause
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 EVERY_SECONDS = 3.0

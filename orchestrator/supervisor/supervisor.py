@@ -16,8 +16,6 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import define, field
 
-from orchestrator.abilities.rehearsal.read_only_disk import cover_read_only_folders
-from orchestrator.abilities.rehearsal.reserve import release_reserve_if_full
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.config.on_node_paths import NODE_CONFIG
@@ -26,6 +24,8 @@ from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import is_holder_dead, is_supervisor_holder
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.run.journal import Journal, Record
+from orchestrator.subjects.rehearsal.read_only_disk import cover_read_only_folders
+from orchestrator.subjects.rehearsal.reserve import release_reserve_if_full
 from orchestrator.supervisor.listeners.protocols import (
     ListenerThatHandsOver,
     ListenerWithAlarms,
@@ -42,9 +42,6 @@ from orchestrator.supervisor.repair import (
     was_sole_primary_just_lost,
 )
 from orchestrator.supervisor.service_checker import ServiceChecker
-from states.abilities.history.records import Pause
-from states.abilities.repair.limits import RepairAttempt, RepairHistory
-from states.abilities.repair.plan import PlannedRepair, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
 from states.health.problem_kinds import alarm_from_record
 from states.health.unserved import facts_with_probed_outages
@@ -55,6 +52,9 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_repair
 from states.model.service_checks import facts_with_answering_addresses, facts_with_failed_checks
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
+from states.planning.repair.limits import RepairAttempt, RepairHistory
+from states.planning.repair.plan import PlannedRepair, RepairPolicies, SupervisorDecision
+from states.subjects.history.records import Pause
 from states.watch.alarm_timing import AlarmTimer, Moment, soften_for_onlooker
 from states.watch.cluster_health import alarms_of_leader, alarms_of_look
 from states.watch.cluster_snapshot import ClusterSnapshot

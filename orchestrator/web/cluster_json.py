@@ -24,9 +24,6 @@ from orchestrator.supervisor.observe.condition_tracker import moving_addresses
 from orchestrator.text.wrap_text import split_prose_and_commands
 from orchestrator.web.history_json import history_to_json
 from orchestrator.web.topology_json import nodes_to_json, resources_to_json, serving_since_to_json
-from states.abilities.history.incident_words import KIND_WORDS
-from states.abilities.history.incidents import History, IncidentKind
-from states.abilities.history.records import Condition, Served
 from states.health.data_safety import CopiesState
 from states.health.outage_alarms import STATUS_ADVICE
 from states.health.problem_kinds import NOT_SERVED
@@ -39,6 +36,9 @@ from states.model.facts import ClusterFacts
 from states.model.layer_names import machine_label
 from states.model.problem import Problem, Severity, worst_first
 from states.rules.jobs import unfinished_jobs
+from states.subjects.history.incident_words import KIND_WORDS
+from states.subjects.history.incidents import History, IncidentKind
+from states.subjects.history.records import Condition, Served
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_health import lacks_promised_take_over
 from states.watch.cluster_snapshot import ClusterSnapshot

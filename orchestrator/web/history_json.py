@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from states.abilities.history.incident_words import (
+from states.subjects.history.incident_words import (
     KIND_WORDS,
     describe_cause,
     describe_drill,
@@ -17,9 +17,9 @@ from states.abilities.history.incident_words import (
     summarize_history,
     summarize_incident,
 )
-from states.abilities.history.incidents import History, Incident
-from states.abilities.history.periods import Service
-from states.abilities.history.records import Deed
+from states.subjects.history.incidents import History, Incident
+from states.subjects.history.periods import Service
+from states.subjects.history.records import Deed
 
 Document = dict[str, Any]
 

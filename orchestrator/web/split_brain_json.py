@@ -8,15 +8,15 @@ from typing import Any
 
 from attrs import frozen
 
-from orchestrator.abilities.recovery.assess import assess_resources
+from orchestrator.subjects.splitbrain.assess import assess_resources
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot
 from orchestrator.web.cluster_json import command_with_config_path, remedy_text_and_commands
 from orchestrator.web.topology_json import nodes_to_json
-from states.abilities.recovery.assessment import SideSummary, SplitBrainAssessment, VictimOption
 from states.model.facts import ClusterFacts
 from states.model.remedy import RUN_AGAIN_TEXT
 from states.model.state_enums import Role
 from states.rules.config_safety_rules import is_only_watched
+from states.subjects.splitbrain.assessment import SideSummary, SplitBrainAssessment, VictimOption
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 Document = dict[str, Any]

@@ -8,11 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from states.abilities.drift.problems import missing_safeguard_problems
-from states.abilities.recovery.assessment import SideSummary, assess_without_victim_plans
 from states.diagnosis.stuck_refusals import WAY_OUT as RESOURCE_WAY_OUT
 from states.diagnosis.stuck_refusals import advice_for_pending_fence, evidence_and_advice_for_state
-from states.health.machine_health import is_at_or_beyond_goal_state
 from states.health.outage_alarms import STATUS_ADVICE, outage_alarms
 from states.health.problem_kinds import (
     CRITICAL,
@@ -47,6 +44,7 @@ from states.health.room import full_file_system_alarms
 from states.health.serving_summary import ServingSummary, is_out_of_sight
 from states.health.unserved import address_alarms
 from states.machines.layer_state import can_side_serve_layer, effective_layer_fact, stack_with_services_placed
+from states.machines.machine_health import is_at_or_beyond_goal_state
 from states.machines.resource import UNCERTAIN_STATES, classify_pair, worst_pair
 from states.machines.resource_pair import Pair
 from states.model.clients_network import nodes_cut_off
@@ -70,6 +68,8 @@ from states.planning.frozen_io_advice import advice_while_io_frozen
 from states.planning.next_step_advice import next_step
 from states.planning.running_fence import advice_while_fence_runs
 from states.rules.node_reachability import evidence_node_is_running, how_to_fence_node, task_for_silent_node
+from states.subjects.drift.problems import missing_safeguard_problems
+from states.subjects.splitbrain.assessment import SideSummary, assess_without_victim_plans
 
 S, L = Resource, Layer
 

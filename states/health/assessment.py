@@ -10,9 +10,6 @@ from functools import cached_property
 
 from attrs import Factory, evolve, frozen
 
-from states.abilities.installation.problems import installation_alarms
-from states.abilities.rehearsal.problems import rehearsal_problems
-from states.abilities.repair.plan import RepairPolicies
 from states.health.alarms import cluster_alarms
 from states.health.data_safety import DataSafety, cluster_data_safety
 from states.health.interrupted_restore import interrupted_restore_problems
@@ -24,6 +21,9 @@ from states.model.clients_network import advice_for_cut_off_node
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, RunState
 from states.model.problem import Problem
+from states.planning.repair.plan import RepairPolicies
+from states.subjects.installation.problems import installation_alarms
+from states.subjects.rehearsal.problems import rehearsal_problems
 
 
 @frozen(slots=False, eq=False)

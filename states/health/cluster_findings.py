@@ -8,9 +8,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from attrs import evolve
 
-from states.abilities.drift.problems import drift_problems
-from states.abilities.recovery.rules import describe_unreadable_record
-from states.arbiters.by_hand import BY_HAND, NO_ARBITER
 from states.diagnosis import Cause, diagnose_without_evidence
 from states.diagnosis.cause_explanations import open_port_advice
 from states.diagnosis.causes import has_lost_disk
@@ -71,6 +68,9 @@ from states.rules.backing_disk_repair import (
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER_RULE
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.rule_context_and_violation import advise_install_or_repair, advise_repair_on_node
+from states.subjects.drift.problems import drift_problems
+from states.subjects.fencing.by_hand import BY_HAND, NO_ARBITER
+from states.subjects.splitbrain.rules import describe_unreadable_record
 
 MIXED_VERSIONS = ProblemKind("mixed-versions", Severity.NOTICE)
 OTHER_MANAGER = ProblemKind("other-manager", Severity.NOTICE)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from attrs import frozen
 
-from states.abilities.drill.last import last_drill
-from states.abilities.verify.record import last_verifies
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.subjects.drill.last import last_drill
+from states.subjects.verify.record import last_verifies
 
 DRILL_FAILED = ProblemKind("drill-failed", Severity.WARNING)
 

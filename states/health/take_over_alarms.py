@@ -5,7 +5,6 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from states.abilities.drift.problems import missing_safeguard_problems
 from states.diagnosis.causes import has_lost_disk
 from states.health.problem_kinds import DEGRADED, NODE_OFF
 from states.model.copy_age import has_served_alone
@@ -16,6 +15,7 @@ from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import DiskState
 from states.planning.running_fence import may_fence_back
 from states.rules.node_reachability import evidence_node_is_running
+from states.subjects.drift.problems import missing_safeguard_problems
 
 WAIT_FOR_ARBITER = ManualTask(
     ManualTaskKind.WAIT, "wait: the nodes have lost each other, and one goes on automatically"

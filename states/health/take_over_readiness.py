@@ -6,10 +6,6 @@ from enum import Enum
 
 from attrs import frozen
 
-from states.abilities.drift.problems import why_takeover_is_disabled
-from states.abilities.installation.problems import why_settings_differ
-from states.abilities.rehearsal.problems import doubt_about_take_over, is_still_checking
-from states.abilities.repair.plan import RepairPolicies
 from states.health.data_safety import CopiesState, DataSafety, resource_data_safety
 from states.health.service_status import service_statuses
 from states.health.serving_summary import summarize_serving
@@ -18,7 +14,11 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunState, WantedResource
 from states.model.state_enums import Role
 from states.planning.move_target import refuse_unfit_move_target
+from states.planning.repair.plan import RepairPolicies
 from states.rules.found_disk_rules import why_node_cannot_mount
+from states.subjects.drift.problems import why_takeover_is_disabled
+from states.subjects.installation.problems import why_settings_differ
+from states.subjects.rehearsal.problems import doubt_about_take_over, is_still_checking
 
 
 class TakeOver(Enum):

@@ -7,17 +7,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from attrs import Factory, frozen
 
-from states.abilities.drill.last import last_drill
-from states.abilities.installation.leadership import leaders_seen
-from states.abilities.installation.problems import why_settings_differ
-from states.abilities.rehearsal.problems import (
-    doubt_about_going_on,
-    doubt_about_next_boot,
-    doubt_about_take_over,
-    is_still_checking,
-)
-from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import FLAPPING, RepairPolicies, SupervisorDecision, decide_repair
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import join_with_and
 from states.health.failing_disks import has_failing_disk
@@ -37,6 +26,17 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.service_checks import CheckRoute, RepairAction, ServiceFault
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Role
 from states.planning.plan import build_plan
+from states.planning.repair.limits import RepairHistory
+from states.planning.repair.plan import FLAPPING, RepairPolicies, SupervisorDecision, decide_repair
+from states.subjects.drill.last import last_drill
+from states.subjects.installation.leadership import leaders_seen
+from states.subjects.installation.problems import why_settings_differ
+from states.subjects.rehearsal.problems import (
+    doubt_about_going_on,
+    doubt_about_next_boot,
+    doubt_about_take_over,
+    is_still_checking,
+)
 
 STEP_SECONDS, SILENT_ADDRESS_SECONDS = 0.5, 20.0
 """What a step usually takes, and until three rounds of checks have failed."""

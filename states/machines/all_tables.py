@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from states.abilities.backup import table as backup
-from states.abilities.drift import steps as drift
-from states.abilities.drill import table as drill
-from states.abilities.fsck import table as fsck
-from states.abilities.growth import steps as room
-from states.abilities.installation import steps as installation
-from states.abilities.preparation import steps as preparation
-from states.abilities.recovery import table as split_brain_recovery
-from states.abilities.upgrade import steps as upgrade
-from states.abilities.versions import table as versions
-from states.arbiters import take_over
-from states.arbiters.quorum import table as tie_breaker
-from states.arbiters.witness import installation as enrolment
-from states.arbiters.witness import table as witness
 from states.machines import addresses, backing_disk, degraded, layer, node, node_record, requests, resource, rolling
 from states.model.state_table import Row
+from states.subjects.backup import table as backup
+from states.subjects.drift import steps as drift
+from states.subjects.drill import table as drill
+from states.subjects.fencing import take_over
+from states.subjects.fsck import table as fsck
+from states.subjects.growth import steps as room
+from states.subjects.installation import steps as installation
+from states.subjects.preparation import steps as preparation
+from states.subjects.quorum import table as tie_breaker
+from states.subjects.splitbrain import table as split_brain_recovery
+from states.subjects.upgrade import steps as upgrade
+from states.subjects.versions import table as versions
+from states.subjects.witness import installation as enrolment
+from states.subjects.witness import table as witness
 
 MACHINES: dict[str, tuple[Row, ...]] = {
     "resource": (*resource.TABLE, resource.VERIFY),

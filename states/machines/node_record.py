@@ -5,12 +5,12 @@ from __future__ import annotations
 from enum import Enum
 from typing import Any
 
-from states.abilities.drift import steps as drift_steps
-from states.arbiters import steps as fencing_steps
 from states.model.goal import Step
 from states.model.state_enums import TransitionTrigger
 from states.model.state_table import OnNodes, Row, choose_row
 from states.model.step_kinds import Action
+from states.subjects.drift import steps as drift_steps
+from states.subjects.fencing import steps as fencing_steps
 
 
 class NodeRecord(Enum):

@@ -14,10 +14,10 @@ from typing import Any
 from attrs import define, field, frozen
 from transitions import Machine
 
-from states.abilities.recovery import table as split_brain_recovery
 from states.machines import layer, node, resource
 from states.model.state_enums import Layer, Node, Recovery, Resource, TransitionTrigger
 from states.model.state_table import Row
+from states.subjects.splitbrain import table as split_brain_recovery
 
 TABLES: dict[type[Enum], tuple[Row, ...]] = {
     Resource: resource.TABLE,

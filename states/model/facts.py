@@ -11,8 +11,6 @@ from typing import Any, Self
 
 from attrs import field, frozen
 
-from states.abilities.installation.facts import Installation
-from states.arbiters.witness.facts import NO_WITNESS, WitnessOnNode
 from states.model.address_move import NO_MOVE, AddressMove
 from states.model.by_name import PairsByName, TupleByName
 from states.model.consent import RecoveryRecord
@@ -33,6 +31,8 @@ from states.model.state_enums import (
     Node,
 )
 from states.model.supervisor_status import SupervisorIdentity
+from states.subjects.installation.facts import Installation
+from states.subjects.witness.facts import NO_WITNESS, WitnessOnNode
 
 
 class DrbdGeneration(Enum):

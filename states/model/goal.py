@@ -9,8 +9,6 @@ from typing import Any, TypeVar
 
 from attrs import Factory, evolve, field, frozen
 
-from states.arbiters.arbiter import Arbiter
-from states.arbiters.by_hand import NO_ARBITER
 from states.model.by_name import TupleByName
 from states.model.consent import Consent
 from states.model.facts import ClusterFacts
@@ -24,6 +22,8 @@ from states.model.sizes import NO_SIZES, WantedSizes
 from states.model.state_enums import Direction
 from states.model.state_table import Row, choose_row
 from states.model.step_definition import StepKey, StepKind
+from states.subjects.fencing.arbiter import Arbiter
+from states.subjects.fencing.by_hand import NO_ARBITER
 
 Args = TypeVar("Args")
 
@@ -69,7 +69,7 @@ class WantedResource:
 
     @property
     def needs_ticket(self) -> bool:
-        """Whether the other node needs a ticket to take over (`states.arbiters.tickets`)."""
+        """Whether the other node needs a ticket to take over (`states.subjects.fencing.tickets`)."""
         return self.arbiter.fences
 
     def for_volume(self, number: int) -> WantedResource:

@@ -12,10 +12,10 @@ from functools import cache, lru_cache
 
 from attrs import evolve, field, frozen
 
-from states.arbiters.arbiter import Arbiter
-from states.arbiters.by_hand import NO_ARBITER
 from states.model.by_name import TupleByName
 from states.model.layer_id import layer_id
+from states.subjects.fencing.arbiter import Arbiter
+from states.subjects.fencing.by_hand import NO_ARBITER
 
 
 @frozen

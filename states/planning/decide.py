@@ -5,21 +5,6 @@ This file has the order in which the abilities are asked. In a chain of `or`, th
 
 from __future__ import annotations
 
-from states.abilities.drift.plan import (
-    add_settings_adjustments,
-    decide_resync_of_grown_area,
-    record_missing_safeguard_steps,
-)
-from states.abilities.drift.problems import standing_problems
-from states.abilities.drift.service_leftovers import (
-    service_record_steps,
-)
-from states.abilities.growth.plan import add_growth_steps
-from states.abilities.installation.plan import decide_installation, refuse_first_installation
-from states.abilities.recovery.plan import decide_recovery_step
-from states.abilities.upgrade.plan import conversion_steps, decide_module_and_files, renewal_steps
-from states.arbiters.quorum.plan import add_tie_breaker_steps
-from states.arbiters.take_over import take_over_by_quorum, take_over_from_leaving_node, take_over_from_lost_node
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import (
@@ -55,6 +40,19 @@ from states.planning.three_copies import decide_across_node_pairs
 from states.rules.config_safety_rules import refuse_unsupported_definition
 from states.rules.node_reachability import refuse_non_root_user, refuse_unreachable_node, refuse_wrong_machine
 from states.rules.other_cluster_managers import find_resource_manager, refuse_foreign_managed_resource
+from states.subjects.drift.plan import (
+    add_settings_adjustments,
+    decide_resync_of_grown_area,
+    record_missing_safeguard_steps,
+)
+from states.subjects.drift.problems import standing_problems
+from states.subjects.drift.service_leftovers import service_record_steps
+from states.subjects.fencing.take_over import take_over_by_quorum, take_over_from_leaving_node, take_over_from_lost_node
+from states.subjects.growth.plan import add_growth_steps
+from states.subjects.installation.plan import decide_installation, refuse_first_installation
+from states.subjects.quorum.plan import add_tie_breaker_steps
+from states.subjects.splitbrain.plan import decide_recovery_step
+from states.subjects.upgrade.plan import conversion_steps, decide_module_and_files, renewal_steps
 
 
 def decide(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Decision:

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from itertools import groupby
 
-from states.arbiters.quorum import table as tie_breaker
-from states.arbiters.quorum.plan import side_with_links_connected
 from states.handshake import HandshakeVerdict
 from states.machines.resource import TABLE, worst_pair
 from states.machines.resource_pair import Pair, only_activity_log_is_dirty
@@ -21,6 +19,8 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, ReplicationState, Resource, TransitionTrigger
 from states.model.step_effects import as_up_to_date, expected_net_settings, with_layers
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair, merge_node_pair_facts_back
+from states.subjects.quorum import table as tie_breaker
+from states.subjects.quorum.plan import side_with_links_connected
 
 RESYNC_VERDICTS = frozenset(
     {HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC, HandshakeVerdict.REVERTED, HandshakeVerdict.SPLIT_AUTO}

@@ -2,11 +2,6 @@
 
 from __future__ import annotations
 
-from states.abilities.drift.service_leftovers import (
-    refuse_start_from_stale_config,
-    stop_unconfigured_parts,
-)
-from states.abilities.recovery.table import victims_to_keep_stopped
 from states.model.fast_evolve import evolve
 from states.model.goal import (
     Decision,
@@ -28,6 +23,8 @@ from states.planning.one_destructive_step import (
 )
 from states.planning.service_move import restart_layers_without_peer
 from states.planning.stack_layers import decide_stack
+from states.subjects.drift.service_leftovers import refuse_start_from_stale_config, stop_unconfigured_parts
+from states.subjects.splitbrain.table import victims_to_keep_stopped
 
 
 def merge_with_stack(run: RunState, answers: list[Decision]) -> Decision:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from states.abilities.rehearsal.problems import rehearsal_problems
-from states.abilities.upgrade.plan import next_node_to_upgrade
 from states.diagnosis import Cause, Diagnosis, diagnose
 from states.diagnosis.formatting import describe_awaited_event
 from states.machines.addresses import recorded_move
@@ -30,6 +28,8 @@ from states.rules.config_safety_rules import is_only_watched
 from states.rules.found_disk_rules import why_node_cannot_mount
 from states.rules.jobs import seen_job
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
+from states.subjects.rehearsal.problems import rehearsal_problems
+from states.subjects.upgrade.plan import next_node_to_upgrade
 
 CAUSES_THAT_BLOCK_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
 """`up` would wait for an event that these causes keep from coming."""

@@ -6,9 +6,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import permutations
 
-from states.arbiters.fencing_arbiter import FencingArbiter
-from states.arbiters.steps import Ticket
-from states.arbiters.tickets import has_ticket, ticket_words
 from states.machines.node_record import NodeRecord, steps_to_record
 from states.model.copy_age import (
     has_served_alone,
@@ -26,6 +23,9 @@ from states.model.resync_estimate import estimate_resync
 from states.model.state_enums import DiskState, Role
 from states.planning.step_safety_gate import admit_optional_steps
 from states.rules.backing_disk_repair import choose_disk_record_row
+from states.subjects.fencing.fencing_arbiter import FencingArbiter
+from states.subjects.fencing.steps import Ticket
+from states.subjects.fencing.tickets import has_ticket, ticket_words
 
 RECORDED_RESYNC_KIB = 256 * 1024
 """The record of a smaller resync would only hold up the tickets, unless DRBD says that the resync is slow."""

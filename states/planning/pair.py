@@ -3,7 +3,6 @@ alone, and then what the pair can do."""
 
 from __future__ import annotations
 
-from states.abilities.growth.existing_data import needs_metadata_by_hand, steps_to_keep_existing_data
 from states.diagnosis import diagnose_without_evidence
 from states.diagnosis.blocked_port import ONE_ATTEMPT_SECONDS, both_unmanaged_firewalls_block, refuse_if_firewalls_block
 from states.diagnosis.cause_explanations import missing_disk_advice
@@ -57,6 +56,7 @@ from states.rules.backing_disk_repair import choose_disk_record_row, choose_disk
 from states.rules.config_safety_rules import is_fixed_by_config_write
 from states.rules.invariants import find_running_state_violation, find_step_violation
 from states.rules.rule_context_and_violation import advise_repair_on_node
+from states.subjects.growth.existing_data import needs_metadata_by_hand, steps_to_keep_existing_data
 
 SINGLE_SIDE_ROWS = tuple(row for row in resources.TABLE if row.on is OnNodes.EACH)
 PAIR_ROWS = tuple(row for row in resources.TABLE if row.on is not OnNodes.EACH)

@@ -10,10 +10,6 @@ from collections.abc import Iterable, Iterator
 
 from attrs import define, evolve, field, frozen
 
-from states.abilities.recovery import table as split_brain_recovery
-from states.abilities.recovery.steps import SAVE
-from states.abilities.upgrade import steps as upgrade
-from states.abilities.upgrade.steps import UNLOAD_MODULE
 from states.diagnosis.formatting import describe_awaited_event
 from states.diagnosis.stuck_refusals import refusal_for_wait_timeout
 from states.machines import resource as resources
@@ -41,6 +37,10 @@ from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.expected_effects import facts_after_event, facts_after_steps
 from states.planning.stack_layers import is_layer_needed_by_primary
+from states.subjects.splitbrain import table as split_brain_recovery
+from states.subjects.splitbrain.steps import SAVE
+from states.subjects.upgrade import steps as upgrade
+from states.subjects.upgrade.steps import UNLOAD_MODULE
 
 PLANNED_ARCHIVE = "the-archive"
 """Stands for the place of an archive that is yet to be made."""

@@ -4,23 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from states.abilities.drift.steps import ADJUST, RECORD_SERVICE, RETIRE
-from states.abilities.growth.steps import (
-    ADD_METADATA,
-    ENLARGE_DISK,
-    EXTEND_VOLUME,
-    GROW_FILE_SYSTEM,
-    GROW_GROUP,
-    RESIZE,
-)
-from states.abilities.installation.steps import END_SUPERVISOR, RUN_SUPERVISOR
-from states.abilities.upgrade.steps import CONVERT_METADATA
 from states.diagnosis.formatting import join_with_and
 from states.machines.addresses import TAKE_ADDRESSES
 from states.machines.backing_disk import BackingDisk
 from states.model.goal import Step
 from states.model.step_kinds import Action
 from states.planning.plan import Plan
+from states.subjects.drift.steps import ADJUST, RECORD_SERVICE, RETIRE
+from states.subjects.growth.steps import ADD_METADATA, ENLARGE_DISK, EXTEND_VOLUME, GROW_FILE_SYSTEM, GROW_GROUP, RESIZE
+from states.subjects.installation.steps import END_SUPERVISOR, RUN_SUPERVISOR
+from states.subjects.upgrade.steps import CONVERT_METADATA
 
 PROMOTES = frozenset({Action.PROMOTE, Action.PROMOTE_ALONE})
 PURPOSE_BY_STEP_KIND = {
@@ -77,6 +70,8 @@ def _describe_main_outcome(steps: list[Step]) -> str:
         roles = (
             f"{_join_names_abbreviated(promoted)} Primary on {join_with_and(nodes)}" if same else join_with_and(each)
         )
+        if any(one.kind is Action.PROMOTE_ALONE and one.node != other.node for one in promoted for other in connected):
+            roles = f"{_join_names_abbreviated(promoted)} Primary"  # the other node may connect first, and serve
         return f"make {roles}{', and to start what uses it' if started else ''}"
     if converted:
         return f"take {_join_names_abbreviated(converted, lambda step: step.node)} to DRBD 9"

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from attrs import evolve
 
-from states.arbiters.take_over import take_over_from_stuck_node
 from states.machines.layer_state import (
     describe_layer_using_resource,
     is_layer_down,
@@ -33,6 +32,7 @@ from states.planning.move_target import refuse_unfit_move_target
 from states.planning.stack_layers import decide_stack, stop_layers_on_node
 from states.planning.start_without_peer import refuse_stop_of_last_good_copy
 from states.planning.step_safety_gate import failed_step_refusal
+from states.subjects.fencing.take_over import take_over_from_stuck_node
 
 
 def stop_layers_above_resource(run: RunState, wanted: WantedResource) -> Decision | None:

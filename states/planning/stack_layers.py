@@ -11,7 +11,6 @@ from functools import cached_property
 
 from attrs import evolve
 
-from states.abilities.growth.plan import may_still_grow
 from states.machines import layer as layers
 from states.machines.layer_state import (
     can_resource_serve_layer,
@@ -51,6 +50,7 @@ from states.rules.mixed_versions import VersionConflict, find_version_conflict
 from states.rules.node_reachability import advice_for_unreachable_node, hostname_mismatch_refusal
 from states.rules.rule_context_and_violation import advise_install_or_repair
 from states.rules.stack_layers import advise_on_existing_data, layer_running_on_other_node
+from states.subjects.growth.plan import may_still_grow
 
 
 def decide_stack(run: RunState) -> Decision:

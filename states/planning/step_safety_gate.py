@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from states.abilities.symptoms.failed_step import StepFailed, task_after_failure
 from states.model.goal import (
     ReadySteps,
     RefusalKind,
@@ -29,6 +28,7 @@ from states.model.step_kinds import Action
 from states.rules.invariants import RULES, find_step_violation
 from states.rules.rule_context_and_violation import RuleContext, advise_install_or_repair, advise_repair_on_node
 from states.rules.stack_layers import find_layer_step_violation
+from states.subjects.symptoms.failed_step import StepFailed, task_after_failure
 
 ExplainFailure = Callable[[RunState, Step, str], Refused]
 """Makes the refusal for a step that has failed, from what the node said."""

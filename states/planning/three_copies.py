@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import lru_cache
 
-from states.abilities.recovery.table import current_recovery_stage, recovery_case_for
 from states.handshake import HandshakeVerdict
 from states.machines.resource import row_of_event, worst_pair
 from states.machines.resource_pair import lacks_backing_device
@@ -35,6 +34,7 @@ from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.planning.merge_decisions import merge_part_decisions, ready_steps_of
 from states.planning.step_safety_gate import refuse_if_rule_violated
 from states.rules.invariants import START_NEWER_NODE_ADVICE
+from states.subjects.splitbrain.table import current_recovery_stage, recovery_case_for
 
 Ask = Callable[[RunState, WantedResource], Decision]
 """Decides about a link as if it were the whole resource."""

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from states.abilities.drift.facts import nodes_lacking_quorum_or_fencing
-from states.abilities.recovery.rules import is_connect_covered_by_consent
-from states.arbiters.quorum.steps import TIE
 from states.handshake import HandshakeVerdict
 from states.model.connection_settings import auto_discard_warning, differing_settings, discarding_policies
 from states.model.facts import ClusterFacts, DrbdGeneration
@@ -17,6 +14,9 @@ from states.model.step_effects import expected_net_settings
 from states.model.step_kinds import Action
 from states.rules.node_reachability import refuse_wrong_drbd_device
 from states.rules.rule_context_and_violation import Check, RuleContext, SafetyRule
+from states.subjects.drift.facts import nodes_lacking_quorum_or_fencing
+from states.subjects.quorum.steps import TIE
+from states.subjects.splitbrain.rules import is_connect_covered_by_consent
 
 UNUSABLE_DEFINITION_RULES = ("cannot-describe", "same-device")
 """Rules about a definition with which nothing may be done at all: not even the way down is known to be harmless."""

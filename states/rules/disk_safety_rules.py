@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from states.abilities.growth.rules import is_named_source_of_first_copy
-from states.abilities.recovery import rules as losses
 from states.handshake import HandshakeVerdict, loses_no_writes
 from states.machines.resource_pair import are_both_sides_new, only_activity_log_is_dirty
 from states.model.consent import Consent
@@ -32,6 +30,8 @@ from states.rules.backing_disk_repair import (
     why_overwrite_would_lose_data,
 )
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule, advise_repair_on_node
+from states.subjects.growth.rules import is_named_source_of_first_copy
+from states.subjects.splitbrain import rules as losses
 
 Found = tuple[str, str | Advice] | None
 LOOK_AGAIN = Advice("look again", STATUS)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from states.abilities.growth.steps import Disk
 from states.model.facts import ClusterFacts
 from states.model.goal import WantedResource
 from states.model.per_volume_facts import facts_per_volume
@@ -20,6 +19,7 @@ from states.model.remedy import (
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskContents, MetadataState
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
+from states.subjects.growth.steps import Disk
 
 Found = tuple[str, Advice] | None
 

@@ -8,18 +8,6 @@ from __future__ import annotations
 
 from functools import cache
 
-from states.abilities.growth import rules as size_rules
-from states.abilities.growth.steps import ADD_METADATA, MAKE_ROOM
-from states.abilities.recovery import rules as losses
-from states.abilities.recovery.steps import DISCARDS, RECORD_CONSENT, SAVE
-from states.abilities.rehearsal.problems import old_copy
-from states.abilities.upgrade import rules as upgrade_rules
-from states.abilities.verify.rules import why_verify_cannot_run
-from states.arbiters import ticket_rules
-from states.arbiters.agents import AGENTS
-from states.arbiters.steps import FENCE_PEER
-from states.arbiters.tickets import may_take_over_by_ticket
-from states.arbiters.witness import rules as witness_rules
 from states.machines import degraded
 from states.machines.layer_state import describe_layer_using_resource
 from states.model.copy_age import (
@@ -60,6 +48,18 @@ from states.rules.node_reachability import advice_for_unreachable_node
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
 from states.rules.rule_context_and_violation import RuleContext, RuleViolation, SafetyRule, first_violation
 from states.rules.supervisor_limits import refuse_unattended_step
+from states.subjects.fencing import ticket_rules
+from states.subjects.fencing.agents import AGENTS
+from states.subjects.fencing.steps import FENCE_PEER
+from states.subjects.fencing.tickets import may_take_over_by_ticket
+from states.subjects.growth import rules as size_rules
+from states.subjects.growth.steps import ADD_METADATA, MAKE_ROOM
+from states.subjects.rehearsal.problems import old_copy
+from states.subjects.splitbrain import rules as losses
+from states.subjects.splitbrain.steps import DISCARDS, RECORD_CONSENT, SAVE
+from states.subjects.upgrade import rules as upgrade_rules
+from states.subjects.verify.rules import why_verify_cannot_run
+from states.subjects.witness import rules as witness_rules
 
 UNTIL_EQUAL = Advice(
     "if nothing is being copied",

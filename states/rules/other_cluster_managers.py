@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from attrs import frozen
 
-from states.abilities.recovery.steps import PAUSE_MANAGER
 from states.model.facts import ClusterFacts, OtherManagerFact
 from states.model.goal import Goal, Refused, WantedResource
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import Direction, Role
 from states.model.step_definition import StepKind
+from states.subjects.splitbrain.steps import PAUSE_MANAGER
 
 RULE = "other-manager"
 

@@ -8,13 +8,13 @@ from typing import Any
 
 from attrs import field, frozen
 
-from states.abilities.recovery.rules import DiscardContext
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, Refused, RunLedger, Step, WantedResource
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, as_advice, task_then_retry_advice
 from states.model.resource_on_node import ResourceOnNode
+from states.subjects.splitbrain.rules import DiscardContext
 
 REPAIR_NODE = "to see the cause: orchestrate status --why. Remove it on {}, then run the same command again"
 """What to type next after a fault on a node."""

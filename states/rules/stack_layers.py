@@ -11,7 +11,6 @@ from itertools import product
 
 from attrs import frozen
 
-from states.abilities.recovery.rules import LVM_UNDER_DRBD, how_to_free_backing_disk
 from states.machines.addresses import RECORD_MOVE, TAKE_ADDRESSES
 from states.model.clients_network import nodes_cut_off
 from states.model.facts import ClusterFacts, LayerFact, NodeFacts
@@ -40,6 +39,7 @@ from states.rules.node_reachability import advice_for_unreachable_node
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
 from states.rules.rule_context_and_violation import KEEP_DATA, RuleViolation, first_violation
 from states.rules.supervisor_limits import refuse_unattended_step
+from states.subjects.splitbrain.rules import LVM_UNDER_DRBD, how_to_free_backing_disk
 
 
 @frozen

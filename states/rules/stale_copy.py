@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from states.abilities.rehearsal.problems import old_copy
-from states.arbiters.tickets import has_ticket, may_take_over_by_ticket
 from states.model.connection_settings import discarding_policies
 from states.model.copy_age import (
     attached_since_last_connection,
@@ -20,6 +18,8 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, DiskState, Role
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.rule_context_and_violation import RuleContext
+from states.subjects.fencing.tickets import has_ticket, may_take_over_by_ticket
+from states.subjects.rehearsal.problems import old_copy
 
 RULE = "no-start-alone-unsure"
 RISK_FLAG = "--risk-old-data"

@@ -6,13 +6,13 @@ has taken down, or has put into maintenance.
 
 from __future__ import annotations
 
-from states.abilities.recovery.steps import DISCARD
 from states.model.consent import NOTHING_CHANGED
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Step
 from states.model.job import ROLLING_KINDS
 from states.model.layer_names import plain_name
 from states.model.step_kinds import Action
+from states.subjects.splitbrain.steps import DISCARD
 
 TAKEN_DOWN = "down"
 """What a node remembers of an `orchestrate down`, until the next `up`."""

@@ -7,7 +7,6 @@ from enum import Enum
 
 from attrs import Factory, define, evolve, frozen
 
-from states.abilities.repair.plan import FLAPPING, REPAIR, RepairPolicies, SupervisorDecision
 from states.health.assessment import Assessment
 from states.health.data_safety import CopiesState
 from states.health.problem_kinds import FROZEN, LAYER_DOWN, NODE_SLOW, NODE_UNREACHABLE, NOT_SERVED, SUSPECT, UNSEEN
@@ -29,6 +28,7 @@ from states.model.problem import Problem
 from states.model.remedy import ManualTask
 from states.model.state_enums import Node, Resource, Role
 from states.planning.late_disk import may_disk_be_late
+from states.planning.repair.plan import FLAPPING, REPAIR, RepairPolicies, SupervisorDecision
 from states.planning.running_fence import cluster_fences_by_itself
 from states.rules.jobs import seen_job
 from states.rules.node_reachability import evidence_node_is_running

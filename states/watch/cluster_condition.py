@@ -11,7 +11,6 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from attrs import evolve
 
-from states.abilities.history.records import WRITES_WAITED, Condition, Deed, DeedKind, Pause, PauseCause, Served
 from states.diagnosis.causes import has_lost_disk
 from states.health.data_safety import CopiesState
 from states.health.serving_summary import ServingState, list_names
@@ -20,6 +19,7 @@ from states.model.problem import Severity
 from states.model.state_enums import Role
 from states.planning.running_fence import cluster_fences_by_itself
 from states.rules.node_reachability import evidence_node_is_running
+from states.subjects.history.records import WRITES_WAITED, Condition, Deed, DeedKind, Pause, PauseCause, Served
 from states.watch.cluster_snapshot import ClusterSnapshot, UnseenChange
 from states.watch.unserved_addresses import unserved_addresses
 

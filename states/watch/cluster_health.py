@@ -7,8 +7,6 @@ from enum import Enum
 
 from attrs import Factory, frozen
 
-from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import RepairPolicies
 from states.health.assessment import Assessment
 from states.health.last_tests import LastTests
 from states.health.self_repair import self_repair_seen
@@ -19,6 +17,8 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger
 from states.model.problem import Problem, Severity, worst_first
 from states.model.remedy import ManualTaskKind
+from states.planning.repair.limits import RepairHistory
+from states.planning.repair.plan import RepairPolicies
 from states.watch.planned_reboot import is_explained_by_reboot, nodes_in_reboot
 from states.watch.supervisor_decision import decide_alarms_and_repair
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from states.abilities.installation.facts import BACK, RebootNote
 from states.health.assessment import Assessment
-from states.health.machine_health import healthy_resources_and_layers
+from states.machines.machine_health import healthy_resources_and_layers
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, RunState
 from states.model.problem import LayerOnNode, Problem, Scope
 from states.model.state_enums import DiskState
+from states.subjects.installation.facts import BACK, RebootNote
 
 AWAY_SECONDS = 720.0
 """For a shutdown, and a boot of ten minutes."""

@@ -5,18 +5,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import (
-    OFF,
-    RepairPolicies,
-    SupervisorDecision,
-    decide_repair,
-    resources_and_layers_by_policy,
-)
 from states.health.assessment import Assessment
-from states.health.machine_health import machines_with_unknown_health
 from states.health.outage_alarms import STATUS_ADVICE
 from states.health.problem_kinds import LAYER_FAILED, LAYER_UNSEEN, REFUSED
+from states.machines.machine_health import machines_with_unknown_health
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, RefusalKind, Refused, RunLedger, RunState
@@ -31,6 +23,14 @@ from states.model.service_checks import (
 )
 from states.model.state_enums import Layer
 from states.model.usual_errors import way_on
+from states.planning.repair.limits import RepairHistory
+from states.planning.repair.plan import (
+    OFF,
+    RepairPolicies,
+    SupervisorDecision,
+    decide_repair,
+    resources_and_layers_by_policy,
+)
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
 
 REPAIR_FAILED = ProblemKind("repair-failed", Severity.WARNING, only_leader_knows=True)

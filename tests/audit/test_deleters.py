@@ -5,10 +5,10 @@ import json
 import anyio
 import pytest
 
-from orchestrator.abilities.audit import on_node, places, search
-from orchestrator.abilities.audit.deleters import changes_among
-from orchestrator.abilities.audit.log import AuditLog, Search, log_parts
-from orchestrator.abilities.audit.reader import EventReader
+from orchestrator.subjects.audit import on_node, places, search
+from orchestrator.subjects.audit.deleters import changes_among
+from orchestrator.subjects.audit.log import AuditLog, Search, log_parts
+from orchestrator.subjects.audit.reader import EventReader
 
 PIDS = {"anna": 1, "bob": 2, "carl": 3}
 OPERATIONS = {

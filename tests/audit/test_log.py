@@ -9,12 +9,12 @@ from attrs import evolve
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.abilities.audit import log
-from orchestrator.abilities.audit.events import Action, FileEvent, format_log_line, parse_log_line, parse_samba_line
-from orchestrator.abilities.audit.log import BLOCK_BYTES, AuditLog, Search, log_parts
-from orchestrator.abilities.audit.spool import Spool
-from orchestrator.abilities.audit.whole_reports import LineJoiner
-from states.abilities.ransomware.incident import Client
+from orchestrator.subjects.audit import log
+from orchestrator.subjects.audit.events import Action, FileEvent, format_log_line, parse_log_line, parse_samba_line
+from orchestrator.subjects.audit.log import BLOCK_BYTES, AuditLog, Search, log_parts
+from orchestrator.subjects.audit.spool import Spool
+from orchestrator.subjects.audit.whole_reports import LineJoiner
+from states.subjects.ransomware.incident import Client
 
 ANNA, BOB = Client("OFFICE\\anna", "10.0.0.6"), Client("bob", "10.0.0.7", "PC-BOB")
 DAY = 86400

@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 
 from fixtures.lab.system import wait_until
-from orchestrator.abilities.audit.deleters import changes_among
-from orchestrator.abilities.audit.reader import EventReader
-from orchestrator.abilities.ransomware import lock_out
-from orchestrator.abilities.ransomware import places as ransomware_places
-from orchestrator.abilities.versions.places import ROOM_FILE
-from orchestrator.file_server.flusher.on_node import places
-from orchestrator.file_server.flusher.on_node.owners_samba import OwnersSamba
+from orchestrator.subjects.audit.deleters import changes_among
+from orchestrator.subjects.audit.reader import EventReader
+from orchestrator.subjects.flusher.on_node import places
+from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
+from orchestrator.subjects.ransomware import lock_out
+from orchestrator.subjects.ransomware import places as ransomware_places
+from orchestrator.subjects.versions.places import ROOM_FILE
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import PACKAGE
-from states.abilities.ransomware.incident import Client
+from states.subjects.ransomware.incident import Client
 from tests.ransomware.files_support import use_records_in
 from tests.users.pair_support import CLUSTER, started_pair
 
@@ -132,7 +132,7 @@ def test_only_who_is_locked_out_is_refused(pair, tmp_path, monkeypatch):
 
 
 def test_clients_see_the_room_before_a_stop(pair, tmp_path, monkeypatch):
-    pair.first.write(PLACES["FREE_ROOM_PROGRAM"], (PACKAGE / "abilities/versions/free_room.sh").read_text(), 0o755)
+    pair.first.write(PLACES["FREE_ROOM_PROGRAM"], (PACKAGE / "subjects/versions/free_room.sh").read_text(), 0o755)
     pair.first.write(str(ROOM_FILE), "4321\n")
     restrict(pair, tmp_path, monkeypatch, [], limits_room=True)
     assert (

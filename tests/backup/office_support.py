@@ -20,12 +20,12 @@ import pytest
 
 from fixtures.lab.containers import NAMES
 from fixtures.torture.versioned_server import START_REPOSITORY, STOP_REPOSITORY
-from orchestrator.abilities.backup.probe import PROBES
-from orchestrator.abilities.backup.restore import restore_backup
 from orchestrator.cli import main
 from orchestrator.cli.discover import BlankServersError
 from orchestrator.config import load
 from orchestrator.probes.probe import Question
+from orchestrator.subjects.backup.probe import PROBES
+from orchestrator.subjects.backup.restore import restore_backup
 from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.state_enums import Layer, Node
 from tests.preparation.servers_support import SERVERS, TYPED
@@ -134,19 +134,19 @@ class Office(Pair):
     @contextmanager
     def in_use(self):
         with (
-            mock.patch("orchestrator.abilities.backup.start.consistent_view", self.view),
+            mock.patch("orchestrator.subjects.backup.start.consistent_view", self.view),
             mock.patch(
-                "orchestrator.abilities.backup.start.look_at_all_nodes",
+                "orchestrator.subjects.backup.start.look_at_all_nodes",
                 mock.AsyncMock(side_effect=lambda _: self.facts()),
             ),
             mock.patch(
-                "orchestrator.abilities.backup.get_back.look_at_all_nodes",
+                "orchestrator.subjects.backup.get_back.look_at_all_nodes",
                 mock.AsyncMock(side_effect=lambda _: self.facts()),
             ),
-            mock.patch("orchestrator.abilities.backup.start.choose_node", side_effect=lambda *_: self.reader.name),
+            mock.patch("orchestrator.subjects.backup.start.choose_node", side_effect=lambda *_: self.reader.name),
             mock.patch("orchestrator.run.step_executor.refuse_if_rule_violated", return_value=None),  # there is no DRBD
             mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.folder.parent / "state")),
-            mock.patch("orchestrator.abilities.backup.restore.POLL_SECONDS", 0.5),
+            mock.patch("orchestrator.subjects.backup.restore.POLL_SECONDS", 0.5),
         ):
             yield self
 
@@ -193,8 +193,8 @@ def describe_from_sheet(office, sheet, time):
     office.path.unlink()
     with (
         mock.patch("orchestrator.cli.init.discover_cluster", side_effect=BlankServersError("", TYPED)),
-        mock.patch("orchestrator.cli.init_from_sheet.make_transport", return_value=office),
-        mock.patch("orchestrator.cli.init_from_sheet.look_at_blank_servers", return_value=SERVERS),
+        mock.patch("orchestrator.subjects.backup.init_from_sheet.make_transport", return_value=office),
+        mock.patch("orchestrator.subjects.backup.init_from_sheet.look_at_blank_servers", return_value=SERVERS),
     ):
         line = f"init one two --from-sheet {office.folder}/sheet.toml --disk sdb --address 192.0.2.50 --witness none"
         assert "no complete backup of 2001" in str(office.type(f"{line} --backup 2001", code=2))

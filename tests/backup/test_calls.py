@@ -18,16 +18,16 @@ import pytest
 from attrs import evolve
 from click.testing import CliRunner
 
-from orchestrator.abilities.backup import start as starting
-from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
-from orchestrator.abilities.backup.on_node import loader
-from orchestrator.abilities.backup.on_node.job import unit_settings
-from orchestrator.abilities.backup.sheet import SheetTrial
-from orchestrator.cli import backups as cli
-from orchestrator.cli.backups import stop_backup
 from orchestrator.config.backup import BackupSection
+from orchestrator.subjects.backup import command as cli
+from orchestrator.subjects.backup import start as starting
+from orchestrator.subjects.backup.command import stop_backup
+from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups
+from orchestrator.subjects.backup.on_node import loader
+from orchestrator.subjects.backup.on_node.job import unit_settings
+from orchestrator.subjects.backup.sheet import SheetTrial
 from orchestrator.transport import CommandExited
-from states.abilities.backup.record import BackupRecord, GoodBackup, GoodTrial, JobOnNode, Stage
+from states.subjects.backup.record import BackupRecord, GoodBackup, GoodTrial, JobOnNode, Stage
 
 
 def test_each_module_is_sent_and_has_the_syntax_of_python_3_7():
@@ -53,8 +53,10 @@ def test_a_call_needs_only_a_bare_python(tmp_path):
 
 def test_a_stop_is_recorded_before_the_job_ends(monkeypatch):
     nodes, known = mock.AsyncMock(), KnownBackups(BackupRecord(), {}, JobOnNode("n2", True, False, Stage.BACKUP, 0))
-    monkeypatch.setattr("orchestrator.cli.backups._read_config_with_backup", lambda _: None)
-    monkeypatch.setattr("orchestrator.cli.backups._run", lambda _, work: anyio.run(work, None, nodes, known))
+    monkeypatch.setattr("orchestrator.subjects.backup.command._read_config_with_backup", lambda _: None)
+    monkeypatch.setattr(
+        "orchestrator.subjects.backup.command._run", lambda _, work: anyio.run(work, None, nodes, known)
+    )
     CliRunner().invoke(stop_backup, ["--json"], catch_exceptions=False)
     assert [name for name, *_ in nodes.mock_calls] == ["keep", "call"]
 

@@ -7,11 +7,11 @@ import json
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.snapshots.view import _freeze_limit_and_advice
-from states.abilities.backup.attempts import changes_for_new_attempt, lost_attempt, without_stale_failure
-from states.abilities.backup.causes import Cause, diagnose
-from states.abilities.backup.problems import EXPLANATIONS, backup_problems
-from states.abilities.backup.record import (
+from orchestrator.subjects.snapshots.view import _freeze_limit_and_advice
+from states.subjects.backup.attempts import changes_for_new_attempt, lost_attempt, without_stale_failure
+from states.subjects.backup.causes import Cause, diagnose
+from states.subjects.backup.problems import EXPLANATIONS, backup_problems
+from states.subjects.backup.record import (
     BackupRecord,
     Failure,
     GoodBackup,
@@ -22,7 +22,7 @@ from states.abilities.backup.record import (
     newest_record,
     parse_record,
 )
-from states.abilities.backup.restore import (
+from states.subjects.backup.restore import (
     RestoreTarget,
     StoredBackup,
     is_restored,
@@ -30,7 +30,7 @@ from states.abilities.backup.restore import (
     refuse_unfit_targets,
     shrinking_warning,
 )
-from states.abilities.backup.schedule import BackupSchedule
+from states.subjects.backup.schedule import BackupSchedule
 
 HOUR, DAY = 3600, 86400
 MIDNIGHT = 20000 * DAY

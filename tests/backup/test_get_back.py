@@ -12,9 +12,9 @@ from unittest import mock
 
 import pytest
 
-from orchestrator.abilities.backup import get_back
-from orchestrator.abilities.backup.get_back import FileRestorePlan
-from orchestrator.cli import backup_files
+from orchestrator.subjects.backup import files_command as backup_files
+from orchestrator.subjects.backup import get_back
+from orchestrator.subjects.backup.get_back import FileRestorePlan
 from tests.backup.office_support import ODD_FILES, started_office
 
 pytestmark = pytest.mark.timeout(1200)  # the image may have to be built

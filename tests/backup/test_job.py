@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.abilities.backup.on_node.backup_job import Backup, smaller_part
-from orchestrator.abilities.backup.on_node.failure import JobError
-from orchestrator.abilities.backup.on_node.fetch import FolderBatches
-from orchestrator.abilities.backup.on_node.restic import Complaints, Restic
-from orchestrator.abilities.backup.on_node.restore_job import Restore
-from states.abilities.backup.causes import Cause, diagnose
-from states.abilities.backup.problems import left_out_problem
-from states.abilities.backup.record import BackupRecord, Failure, Stage, parse_record
+from orchestrator.subjects.backup.on_node.backup_job import Backup, smaller_part
+from orchestrator.subjects.backup.on_node.failure import JobError
+from orchestrator.subjects.backup.on_node.fetch import FolderBatches
+from orchestrator.subjects.backup.on_node.restic import Complaints, Restic
+from orchestrator.subjects.backup.on_node.restore_job import Restore
+from states.subjects.backup.causes import Cause, diagnose
+from states.subjects.backup.problems import left_out_problem
+from states.subjects.backup.record import BackupRecord, Failure, Stage, parse_record
 
 AHEAD = 4e9
 

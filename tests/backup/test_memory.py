@@ -2,8 +2,8 @@
 
 import pytest
 
-from orchestrator.abilities.backup.on_node import restic
-from orchestrator.abilities.backup.on_node.fetch import BASE_MEMORY_BYTES, limit_memory
+from orchestrator.subjects.backup.on_node import restic
+from orchestrator.subjects.backup.on_node.fetch import BASE_MEMORY_BYTES, limit_memory
 
 
 @pytest.mark.parametrize(

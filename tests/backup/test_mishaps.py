@@ -6,7 +6,7 @@ from unittest import mock
 
 import pytest
 
-from orchestrator.abilities.backup.restore import follow_job
+from orchestrator.subjects.backup.restore import follow_job
 from tests.backup.office_support import BACKUP, PASSWORD, started_office
 from tests.support.jobs import site_of
 from tests.users.pair_support import CLUSTER
@@ -101,7 +101,7 @@ def test_an_unreadable_lock_a_full_root_disk_and_a_lost_node_are_named(office):
         await follow_job(*given)
 
     office.path.write_text(f"{CLUSTER}{BACKUP}upload_limit = 0.1\n")
-    with mock.patch("orchestrator.cli.backups.follow_job", cut_power):
+    with mock.patch("orchestrator.subjects.backup.command.follow_job", cut_power):
         assert f"{office.second.name} went off during it" in office.command("backups", "now", code=4)[1]
     assert office.alarms() == [("backup-failed", "node-booted")]
 

@@ -9,20 +9,20 @@ from itertools import product
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.backup.new_config import addresses_of_clients, merge_configs
-from orchestrator.abilities.backup.on_node.backup_job import choose_sample, compare_restored
-from orchestrator.abilities.backup.on_node.failure import JobError
-from orchestrator.abilities.backup.sheet import lines_for_first_backup, read_sheet, render_sheet
-from orchestrator.abilities.installation.settings import settings_files
-from orchestrator.cli.backups import table_of_backups
 from orchestrator.config import load
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.without_secrets import config_without_secrets
 from orchestrator.errors import ConfigError
-from states.abilities.backup.restore import StoredBackup, goal_without_servers
-from states.abilities.installation.plan import installs
+from orchestrator.subjects.backup.command import table_of_backups
+from orchestrator.subjects.backup.new_config import addresses_of_clients, merge_configs
+from orchestrator.subjects.backup.on_node.backup_job import choose_sample, compare_restored
+from orchestrator.subjects.backup.on_node.failure import JobError
+from orchestrator.subjects.backup.sheet import lines_for_first_backup, read_sheet, render_sheet
+from orchestrator.subjects.installation.settings import settings_files
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Direction
+from states.subjects.backup.restore import StoredBackup, goal_without_servers
+from states.subjects.installation.plan import installs
 
 TIME = "2026-01-31T21:00:00Z"
 SERVERS = """
@@ -156,7 +156,7 @@ def test_up_names_the_sheet_until_there_is_a_backup(tmp_path, monkeypatch):
     facts = ClusterFacts(())
     assert lines_for_first_backup(old_pair(tmp_path, backup=""), facts) == []
     assert lines_for_first_backup(old_pair(tmp_path), facts)[-1].endswith("orchestrate backups sheet")
-    monkeypatch.setattr("orchestrator.abilities.backup.sheet.last_successes", lambda _: {"backup": 1})
+    monkeypatch.setattr("orchestrator.subjects.backup.sheet.last_successes", lambda _: {"backup": 1})
     assert lines_for_first_backup(old_pair(tmp_path), facts) == []
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from orchestrator.config import load
-from orchestrator.file_server.shares.time_machine import oversized_shares
+from orchestrator.subjects.shares.time_machine import oversized_shares
 from tests.users.pair_support import CLUSTER
 
 ACCOUNTS = "user:anna:1:7\nuser:bob:2:9\nuser:carl:3:9\ngroup:macs:7:bob\n"

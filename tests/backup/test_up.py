@@ -7,11 +7,11 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.sim.layers.stage import stack_config
-from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups, nodes_with
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.share import ShareSection
-from states.abilities.backup.record import BackupRecord, JobOnNode, Stage
+from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups, nodes_with
 from states.model.state_enums import Layer
+from states.subjects.backup.record import BackupRecord, JobOnNode, Stage
 from tests.sim.long_copy_support import during_first_copy, with_fencing
 
 pytestmark = pytest.mark.long
@@ -38,7 +38,7 @@ def test_the_restore_finds_a_mount_and_no_server(tmp_path, monkeypatch, layout):
         assert "restores the backup of 2026-01-31T21:00:00Z" in " ".join(said.out.split()), said
         await typed("up", "--no-wait")
 
-    monkeypatch.setattr("orchestrator.abilities.up_down.up.restore_backup", restore)
+    monkeypatch.setattr("orchestrator.subjects.up_down.up.restore_backup", restore)
     backup = BackupSection("/mnt/backups", "a-password", restore="2026-01-31T21:00:00Z")
     during_first_copy(tmp_path, act, evolve(CONFIGS[layout](), backup=backup))
     assert found == [(True, False), (True, True), (True, False)]

@@ -10,15 +10,15 @@ import anyio
 import pytest
 
 from fixtures.lab import LabError
-from orchestrator.abilities.backup.nodes import BackupNodes
-from orchestrator.abilities.backup.sheet import render_sheet
-from orchestrator.abilities.backup.start import start_backup
-from orchestrator.cli.init_from_sheet import write_rebuilt_pair
 from orchestrator.cli.init_new_pair import NewPairOptions
 from orchestrator.config import load
 from orchestrator.config.backup import BackupSection
 from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
+from orchestrator.subjects.backup.init_from_sheet import write_rebuilt_pair
+from orchestrator.subjects.backup.nodes import BackupNodes
+from orchestrator.subjects.backup.sheet import render_sheet
+from orchestrator.subjects.backup.start import start_backup
 from tests.backup.office_support import (
     BACKUP,
     DAMAGE_REPOSITORY,
@@ -218,7 +218,7 @@ def test_a_person_follows_the_backup_that_a_supervisor_has_just_begun(tmp_path):
 
     with (
         started_office(tmp_path) as office,
-        mock.patch("orchestrator.abilities.backup.start.start_backup", lose_the_race),
+        mock.patch("orchestrator.subjects.backup.start.start_backup", lose_the_race),
     ):
         office.serve(office.first)
         assert office.type("backups now")["last_backup"]["node"] == office.second.name
@@ -272,7 +272,9 @@ def test_init_installs_restic_on_a_blank_server(tmp_path):
         assert nodes[0].run("command -v restic").returncode
         sheet, typed = BackupSection("/mnt", PASSWORD), {nodes[0].name: SshDestination(nodes[0].address)}
         with (
-            mock.patch("orchestrator.cli.init_from_sheet.make_transport", return_value=Pair(tmp_path, nodes)),
+            mock.patch(
+                "orchestrator.subjects.backup.init_from_sheet.make_transport", return_value=Pair(tmp_path, nodes)
+            ),
             pytest.raises(StepFailedError, match="finds no repository there"),
         ):
             write_rebuilt_pair(tmp_path / "new.toml", typed, NewPairOptions(), sheet, None)

@@ -15,7 +15,7 @@ import click
 from attrs import evolve
 
 from fixtures.lab.layout import CLIENT, DISK_KINDS
-from orchestrator.abilities.audit.places import LOG_DIR
+from orchestrator.subjects.audit.places import LOG_DIR
 from tests.bench import debian_packages
 from tests.bench.folder import bench_folder
 from tests.bench.progress import Progress, table

@@ -26,9 +26,9 @@ from fixtures.lab import LabSpec
 from fixtures.lab.config import ANY_KERNEL
 from fixtures.lab.containers import containers
 from fixtures.torture.versioned_server import BACKUP, START_REPOSITORY
-from orchestrator.abilities.audit.events import Action, FileEvent, format_log_line
-from orchestrator.abilities.audit.places import LOG_DIR
-from states.abilities.ransomware.incident import Client
+from orchestrator.subjects.audit.events import Action, FileEvent, format_log_line
+from orchestrator.subjects.audit.places import LOG_DIR
+from states.subjects.ransomware.incident import Client
 from tests.bench import commands_on_node
 from tests.bench.commands_on_node import path_of
 from tests.bench.folder import bench_folder

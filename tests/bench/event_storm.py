@@ -35,7 +35,7 @@ from orchestrator.supervisor.listeners.create import create_listeners
 from orchestrator.supervisor.listeners.metrics import SnapshotBoard
 from orchestrator.supervisor.observe.counter_names import GAPS
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
-from states.abilities.repair.plan import OBSERVE
+from states.planning.repair.plan import OBSERVE
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.bench.event_latency import EVENT_SECONDS, FLIP, SETTLED, Lag, brought_up
 from tests.bench.many_clusters import Crowd

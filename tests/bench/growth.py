@@ -25,20 +25,20 @@ from pathlib import Path
 import click
 from attrs import frozen
 
-from orchestrator.abilities.recovery.extents import Extents
-from orchestrator.abilities.recovery.file_changes import NodeFileTree, classify_file_changes
-from orchestrator.abilities.recovery.file_tree_parser import FileSystemLayout, parse_file_listing
-from orchestrator.abilities.recovery.lvm_metadata import LinearSegment
 from orchestrator.config import load
 from orchestrator.run.journal import Journal, records_newest_first, unfinished_steps
+from orchestrator.subjects.splitbrain.extents import Extents
+from orchestrator.subjects.splitbrain.file_changes import NodeFileTree, classify_file_changes
+from orchestrator.subjects.splitbrain.file_tree_parser import FileSystemLayout, parse_file_listing
+from orchestrator.subjects.splitbrain.lvm_metadata import LinearSegment
 from orchestrator.text.output_sections import OutputSections
-from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import RepairPolicies
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger
 from states.model.resource_on_node import join_volumes
 from states.planning.decide import decide
 from states.planning.plan import build_plan
+from states.planning.repair.limits import RepairHistory
+from states.planning.repair.plan import RepairPolicies
 from states.watch.supervisor_decision import decide_alarms_and_repair
 from tests.states.plan_size_support import cluster
 

@@ -42,9 +42,9 @@ from orchestrator.supervisor.listeners.protocols import SnapshotListener
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.supervisor import Supervisor
-from states.abilities.repair.limits import RepairHistory
 from states.model.goal import RunLedger
 from states.model.state_enums import Direction, Role
+from states.planning.repair.limits import RepairHistory
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.bench.event_latency import EPOCH, brought_up, staged_apart
 from tests.bench.progress import Progress, table

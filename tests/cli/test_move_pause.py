@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from orchestrator.cli import move
 from orchestrator.logs import open_log
+from orchestrator.subjects.up_down import move_command as move
 from states.model.facts import LayerFact, NodeFacts
 from states.model.goal import Step
 from states.model.state_enums import Layer, Node

@@ -19,13 +19,13 @@ from orchestrator.render import print_cluster_state
 from orchestrator.render.first_answers import first_answer_lines
 from orchestrator.render.overview import ClusterRow, overview_screen, worst_first
 from orchestrator.render.plugin_line import cluster_plugin_line, folder_plugin_line
-from states.abilities.verify.record import VerifyRecord
-from states.abilities.verify.rules import VerifyResult
 from states.health.serving_summary import ServingState
 from states.health.unserved import WRITES_WAIT
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.problem import Problem
 from states.model.running_config import RecordsOnNode
+from states.subjects.verify.record import VerifyRecord
+from states.subjects.verify.rules import VerifyResult
 from states.watch.cluster_health import ClusterHealth, HealthLevel
 from tests.support.stack_cluster import FENCED, ONE, OTHER, away, facts_of, loaded, with_side
 

@@ -8,8 +8,8 @@ import pytest
 
 from fixtures.sim.stage import Staging, staged
 from orchestrator.cli import main
-from states.abilities.comparison.accounts import NUMBER_DIFFERS
 from states.model.problem import Problem
+from states.subjects.comparison.accounts import NUMBER_DIFFERS
 
 QUICK = Staging(cells=8, cell=0.01, fork=0.001, profile="service", slow=0.3)
 
@@ -37,7 +37,7 @@ def test_the_other_node_serves_before_one_is_stopped_and_a_move_brings_it_back(t
         assert code == 0, said
         assert runs_on() == {"node": "linux-nas02", "runs": True, "why": None}
         assert typed("up", "-q")[0] == 0
-        monkeypatch.setattr("orchestrator.abilities.comparison.run.compare_served", differ)
+        monkeypatch.setattr("orchestrator.subjects.comparison.run.compare_served", differ)
         assert NUMBER_DIFFERS.code in [one["code"] for one in json.loads(typed("check", "--json")[1])]
         code, out, said = typed("move", "files", "--json")
         assert code == 0, said

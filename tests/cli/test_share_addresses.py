@@ -4,14 +4,14 @@ import pytest
 from attrs import evolve
 from click.testing import CliRunner
 
-from orchestrator.cli import up_down
 from orchestrator.config import load
 from orchestrator.config.share_addresses import dns_lines, share_address_lines
 from orchestrator.drbd.adopt.run_surveys import ConfigToApply
 from orchestrator.run.run_outcome import RunOutcome
-from states.abilities.installation.steps import RUN_SUPERVISOR
+from orchestrator.subjects.up_down import command as up_down
 from states.model.goal import GoalReached, Step
 from states.model.step_kinds import Action
+from states.subjects.installation.steps import RUN_SUPERVISOR
 from tests.layers.ctdb.pair_support import with_ctdb
 from tests.support.stack_cluster import facts_of, loaded
 
@@ -80,7 +80,7 @@ def test_a_repair_does_not_end_with_the_instructions_for_a_new_pair(tmp_path, mo
         typed.screen.on_step_sent(Step(kind, config.node_names[0], "r0"))
         return RunOutcome(GoalReached(), facts_of(config), 1)
 
-    monkeypatch.setattr("orchestrator.abilities.up_down.up.run_to_goal", run_to_goal)
+    monkeypatch.setattr("orchestrator.subjects.up_down.up.run_to_goal", run_to_goal)
     monkeypatch.setattr(up_down, "read_config_to_apply", lambda _: ConfigToApply(config))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     said = CliRunner().invoke(up_down.up, obj={"log": None}, catch_exceptions=False).stdout

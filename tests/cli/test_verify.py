@@ -11,19 +11,19 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from fixtures.situations import NAMES, WANTED, pair
-from orchestrator.abilities.recovery.archive import SaveFailedError
-from orchestrator.abilities.recovery.extents import Extents
-from orchestrator.abilities.up_down.invocation import Invocation
-from orchestrator.abilities.verify.look import VerifyLogResult, kib_left_to_verify, parse_verify_result
-from orchestrator.abilities.verify.run import VerifyOutcome
-from orchestrator.cli.verify import format_verify_result, verify, verify_result_to_json
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
-from states.abilities.verify.rules import why_repair_cannot_run
+from orchestrator.subjects.splitbrain.archive import SaveFailedError
+from orchestrator.subjects.splitbrain.extents import Extents
+from orchestrator.subjects.up_down.invocation import Invocation
+from orchestrator.subjects.verify.command import format_verify_result, verify, verify_result_to_json
+from orchestrator.subjects.verify.look import VerifyLogResult, kib_left_to_verify, parse_verify_result
+from orchestrator.subjects.verify.run import VerifyOutcome
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.goal import Goal, RunLedger
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, DiskState, Role
+from states.subjects.verify.rules import why_repair_cannot_run
 
 GOOD, BAD = NAMES
 
@@ -218,7 +218,7 @@ def test_an_interrupted_repair_saves_the_blocks_before_they_are_overwritten(
     async def reads(_: Invocation, __: str, ___: str, volumes: tuple[int, ...]) -> None:
         done.append(f"read {volumes}")
 
-    monkeypatch.setattr("orchestrator.cli.verify.read_config", lambda _: config)
+    monkeypatch.setattr("orchestrator.subjects.verify.command.read_config", lambda _: config)
     monkeypatch.setattr(Invocation, "look", looks)
     for name, instead in {
         "run_to_goal": goes,
@@ -226,7 +226,7 @@ def test_an_interrupted_repair_saves_the_blocks_before_they_are_overwritten(
         "_save_bad_side_blocks": keeps,
         "_make_good_side_newer": reads,
     }.items():
-        monkeypatch.setattr(f"orchestrator.abilities.verify.repair.{name}", instead)
+        monkeypatch.setattr(f"orchestrator.subjects.verify.repair.{name}", instead)
     typed = partial(CliRunner().invoke, verify, ["r0", "--repair", BAD], obj={"log": None}, standalone_mode=False)
     assert isinstance(typed().exception, SaveFailedError)
     if by_hand:

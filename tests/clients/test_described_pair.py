@@ -12,9 +12,9 @@ import pytest
 from fixtures.clients.administrators import AS_ON_A_NEW_PAIR, DESCRIBED_SHARES, WithCommands, adding_words
 from fixtures.clients.rights import NAMES_OF_FOUNDERS, Rights
 from orchestrator.config import load
-from orchestrator.file_server.samba.files import samba_files
-from orchestrator.file_server.shares import apply_shares_argv
-from orchestrator.file_server.shares.top_folders import tend_top_folders
+from orchestrator.subjects.samba.files import samba_files
+from orchestrator.subjects.shares.layers import apply_shares_argv
+from orchestrator.subjects.shares.top_folders import tend_top_folders
 from tests.layers.shares.samba_support import SCRIPT
 from tests.support.containers import NAMES, started
 from tests.users.pair_support import CLUSTER, PREPARE, Pair

@@ -7,8 +7,8 @@ import shlex
 import anyio
 import pytest
 
-from orchestrator.abilities.comparison.run import Served, compare_served
 from orchestrator.config import load
+from orchestrator.subjects.comparison.run import Served, compare_served
 from states.model.problem import Severity
 from tests.config.config_support import GOOD, written
 from tests.support.container_transport import ContainerTransport

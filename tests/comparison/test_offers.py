@@ -5,10 +5,10 @@ from __future__ import annotations
 import anyio
 import pytest
 
-from orchestrator.abilities.comparison.offers import check_offers
-from orchestrator.abilities.comparison.parse import parse_exports
-from orchestrator.abilities.comparison.run import Served
 from orchestrator.config import load
+from orchestrator.subjects.comparison.offers import check_offers
+from orchestrator.subjects.comparison.parse import parse_exports
+from orchestrator.subjects.comparison.run import Served
 from tests.config.config_support import GOOD, written
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started

@@ -12,18 +12,18 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from orchestrator.errors import ConfigError, StepFailedError
-from orchestrator.file_server.domain.membership import JoinRequest, join_domain
-from orchestrator.file_server.domain.node_calls import DomainNodes
-from orchestrator.file_server.domain.settings import wanted_membership
+from orchestrator.subjects.domain.membership import JoinRequest, join_domain
+from orchestrator.subjects.domain.node_calls import DomainNodes
+from orchestrator.subjects.domain.settings import wanted_membership
 from orchestrator.transport import CommandNotSent, TransportFailure
-from states.file_server.domain.facts import DomainOnNode
-from states.file_server.domain.problems import obstacles_to_join
 from states.model.remedy import ManualTaskKind
+from states.subjects.domain.facts import DomainOnNode
+from states.subjects.domain.problems import obstacles_to_join
 from tests.domain.domain_support import SERVICE, SHARE
 from tests.layers.ctdb.pair_support import PLAIN, with_ctdb
 from tests.support.stack_cluster import loaded
 
-cli = import_module("orchestrator.cli.domain")
+cli = import_module("orchestrator.subjects.domain.command")
 MEMBER = {"realm": "AD.EXAMPLE.COM", "backend": "rid", "ids": "1000000-1999999"}
 
 

@@ -14,15 +14,15 @@ from click.testing import CliRunner
 from fixtures.domain_controller import PASSWORD, REALM, WORKGROUP, DomainController, smbclient_with_ticket
 from fixtures.lab.containers import NAMES
 from fixtures.lab.layout import GFS2_PACKAGES
-from orchestrator.cli import domain as command
 from orchestrator.config.share import SHARES_GID, SHARES_GROUP
 from orchestrator.errors import RefusedError, StepFailedError
-from orchestrator.file_server.domain.membership import JoinRequest, domain_findings, find_joining_node, join_domain
-from orchestrator.file_server.domain.node_calls import DomainNodes
-from orchestrator.file_server.domain.settings import start_domain_argv
-from orchestrator.file_server.samba.files import render_samba_conf
-from orchestrator.file_server.users.settings import SCRIPTS, identity_arguments
 from orchestrator.remote_command import RUN_STDIN_SCRIPT
+from orchestrator.subjects.domain import command
+from orchestrator.subjects.domain.membership import JoinRequest, domain_findings, find_joining_node, join_domain
+from orchestrator.subjects.domain.node_calls import DomainNodes
+from orchestrator.subjects.domain.settings import start_domain_argv
+from orchestrator.subjects.samba.files import render_samba_conf
+from orchestrator.subjects.users.settings import SCRIPTS, identity_arguments
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.domain.domain_support import SERVICE, SHARE, TEAM
 from tests.layers.ctdb.pair_support import FUNCTIONS, Pair, until, with_ctdb
@@ -50,7 +50,7 @@ unit_runs() { pgrep -r R,S,D -x "$(daemon_of "$1")" >/dev/null; }
 
 def call(node, *words):
     script = "\n".join(
-        (*FUNCTIONS, read_scripts(*SCRIPTS, "file_server/domain/act.sh"), IN_PLACE_OF_SYSTEMD, shlex.join(words))
+        (*FUNCTIONS, read_scripts(*SCRIPTS, "subjects/domain/act.sh"), IN_PLACE_OF_SYSTEMD, shlex.join(words))
     )
     node.run(RUN_STDIN_SCRIPT, stdin=script, check=True)
 

@@ -16,9 +16,6 @@ from orchestrator.node.records import format_service_record, parse_node_records
 from orchestrator.node.steps import step_argv
 from orchestrator.text.output_sections import OutputSections
 from states import handshake
-from states.abilities.drift.problems import drift_problems, why_takeover_is_disabled
-from states.abilities.drift.steps import NOTE_GUARDS
-from states.arbiters.quorum.messages import quorum_warnings
 from states.health.cluster_findings import collect_findings
 from states.health.serving_summary import ServingState, summarize_serving
 from states.machines.resource import classify_pair, worst_pair
@@ -32,6 +29,9 @@ from states.model.running_config import RecordsOnNode, ServicePart, ServiceRecor
 from states.model.state_enums import Direction, DiskState, Resource, Role
 from states.model.step_kinds import Action
 from states.planning.plan import build_plan
+from states.subjects.drift.problems import drift_problems, why_takeover_is_disabled
+from states.subjects.drift.steps import NOTE_GUARDS
+from states.subjects.quorum.messages import quorum_warnings
 from tests.states.tie_breaker_support import ONE, OTHER, RECORDED, THIRD, config, says, seen, steps
 
 __all__ = ["config"]

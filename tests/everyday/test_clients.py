@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from fixtures.lab.containers import NAMES, SHARED
-from orchestrator.abilities.clients.choose import choose_files, closed_with
-from orchestrator.abilities.clients.look import parse_clients
+from orchestrator.subjects.clients.choose import choose_files, closed_with
+from orchestrator.subjects.clients.look import parse_clients
 from tests.everyday.clients_support import FULL, READ, WRITE, holding, start_samba
 from tests.everyday.pair_support import HAND_MADE, Pair
 from tests.layers.ctdb import pair_support as ctdb

@@ -12,9 +12,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from fixtures.lab.containers import NAMES, SHARED
-from orchestrator.abilities.contents import on_node
-from orchestrator.abilities.contents.on_node.find_unfit import fault_of, name_key, renames_in
-from orchestrator.abilities.versions.places import version_folder
+from orchestrator.subjects.contents import on_node
+from orchestrator.subjects.contents.on_node.find_unfit import fault_of, name_key, renames_in
+from orchestrator.subjects.versions.places import version_folder
 from tests.everyday.clients_support import SMB_CONF, WRITE, holding, start_samba
 from tests.everyday.pair_support import DESCRIBED, HAND_MADE, Pair
 from tests.support.containers import started

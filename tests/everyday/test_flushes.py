@@ -13,19 +13,19 @@ from unittest.mock import Mock
 import anyio
 import pytest
 
-from orchestrator.abilities.contents.on_node import rename
-from orchestrator.abilities.ransomware.undo import Undo
-from orchestrator.abilities.versions import on_node, places
-from orchestrator.abilities.versions.copy_back import Changes, CopyBack
-from orchestrator.abilities.versions.settings import VersionedMount
-from orchestrator.abilities.versions.store import sync_paths
 from orchestrator.config import load
 from orchestrator.config.share import SHARES_GID
-from orchestrator.file_server import shares
-from orchestrator.file_server.shares.top_folders import tend_top_folders
-from orchestrator.file_server.shares.top_on_node import WINDOWS_ACL
+from orchestrator.subjects.contents.on_node import rename
+from orchestrator.subjects.ransomware.undo import Undo
+from orchestrator.subjects.shares import layers as shares
+from orchestrator.subjects.shares.top_folders import tend_top_folders
+from orchestrator.subjects.shares.top_on_node import WINDOWS_ACL
+from orchestrator.subjects.versions import on_node, places
+from orchestrator.subjects.versions.copy_back import Changes, CopyBack
+from orchestrator.subjects.versions.settings import VersionedMount
+from orchestrator.subjects.versions.store import sync_paths
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.abilities.ransomware.incident import Incident
+from states.subjects.ransomware.incident import Incident
 from tests.backup.office_support import started_office
 from tests.ransomware.files_support import BOB, Office, overwrite
 from tests.recovery.put_back_support import NEEDS_ROOT, Scene, describe, shell

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from fixtures.lab.containers import NAMES, SHARED
-from orchestrator.abilities.clients import holders
+from orchestrator.subjects.clients import holders
 from tests.everyday.clients_support import ATTRIBUTES, FULL, READ, WRITE, holding, start_samba
 from tests.support.containers import started
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from fixtures.lab.containers import NAMES, SHARED
-from orchestrator.abilities.clients.before_move import (
+from orchestrator.config.service import ServiceSection
+from orchestrator.subjects.clients.before_move import (
     MOST_LINES,
     OpenFile,
     OpenFiles,
@@ -13,8 +14,7 @@ from orchestrator.abilities.clients.before_move import (
     open_files_script,
     parse_open_files,
 )
-from orchestrator.abilities.clients.look import NFS, SMB
-from orchestrator.config.service import ServiceSection
+from orchestrator.subjects.clients.look import NFS, SMB
 from orchestrator.text.sanitize import sanitize_text
 from tests.support.containers import started
 

@@ -5,8 +5,8 @@ from unittest import mock
 
 import pytest
 
-from orchestrator.file_server.flusher.on_node.flushing import MountFlusher
-from orchestrator.file_server.flusher.on_node.listener import ReportListener
+from orchestrator.subjects.flusher.on_node.flushing import MountFlusher
+from orchestrator.subjects.flusher.on_node.listener import ReportListener
 
 TIMES = "|".join(["Thu Jan  1 00:00:01 1970 UTC"] * 4)
 NEW_FILE = ["fsetxattr|ok|{file}|user.DOSATTRIB", "fsetxattr|ok|{file}|security.NTACL", "fset_nt_acl|ok|{file} []"]

@@ -10,9 +10,9 @@ import pytest
 
 from fixtures.lab.system import wait_until
 from orchestrator.config import load
-from orchestrator.file_server.flusher.files import FOLDER, flusher_files
-from orchestrator.file_server.flusher.on_node import places
-from orchestrator.file_server.flusher.on_node.guesses import FREE_GUESSES, LONGEST_WAIT_SECONDS, SECONDS_PER_GUESS
+from orchestrator.subjects.flusher.files import FOLDER, flusher_files
+from orchestrator.subjects.flusher.on_node import places
+from orchestrator.subjects.flusher.on_node.guesses import FREE_GUESSES, LONGEST_WAIT_SECONDS, SECONDS_PER_GUESS
 from tests.users.pair_support import started_pair
 
 pytestmark = pytest.mark.timeout(1200)  # the image may have to be built

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from orchestrator.file_server.flusher.on_node.reports import UNFLUSHED, completes, needs_flush, parse_report
+from orchestrator.subjects.flusher.on_node.reports import UNFLUSHED, completes, needs_flush, parse_report
 
 HEAD = "[2027/01/04 23:35:36.129858,  1] source3/modules/vfs_full_audit.c:637(do_log)\n  "
 PREFIX = "orchestrate|5717|anna|127.0.0.1|linux-nas|"

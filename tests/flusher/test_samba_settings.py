@@ -3,13 +3,13 @@
 import pytest
 from attrs import evolve
 
-from orchestrator.file_server.flusher.files import flusher_settings
-from orchestrator.file_server.flusher.on_node import places
-from orchestrator.file_server.flusher.on_node.keeper import LAST_LINES
-from orchestrator.file_server.flusher.on_node.owners_samba import OwnersSamba
-from orchestrator.file_server.flusher.on_node.shares import unreported_shares
-from orchestrator.file_server.samba.files import render_samba_conf
-from orchestrator.file_server.samba.safeguard_lines import lacks_only_safeguards
+from orchestrator.subjects.flusher.files import flusher_settings
+from orchestrator.subjects.flusher.on_node import places
+from orchestrator.subjects.flusher.on_node.keeper import LAST_LINES
+from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
+from orchestrator.subjects.flusher.on_node.shares import unreported_shares
+from orchestrator.subjects.samba.files import render_samba_conf
+from orchestrator.subjects.samba.safeguard_lines import lacks_only_safeguards
 from tests.support.stack_cluster import FENCED, loaded
 
 OURS = "[global]\ninclude = /etc/samba/orchestrate.conf\n"

@@ -3,22 +3,25 @@
 import subprocess
 
 import pytest
+from attrs import evolve
 
 from fixtures.rules import step_violation
 from fixtures.sim.layers.service.serving import ServiceStack, service_config
 from fixtures.sim.layers.stack import SimStack
 from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.transport import SimTransport
-from orchestrator.abilities.fsck.checker import SCRIPT
-from orchestrator.abilities.symptoms.damage import BEGUN, PASSED, lines_since_passed_check
-from orchestrator.abilities.symptoms.kernel_lines import first_withdrawal
+from orchestrator.config.stack_sections import FilesystemSection
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
-from states.abilities.fsck.plan import goals_without_mounts, node_for_repair, serving_goal
-from states.abilities.fsck.table import RUN_FSCK
+from orchestrator.subjects.fsck.checker import SCRIPT
+from orchestrator.subjects.fsck.repair import devices_of_mounts
+from orchestrator.subjects.symptoms.damage import BEGUN, PASSED, lines_since_passed_check
+from orchestrator.subjects.symptoms.kernel_lines import first_withdrawal
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from states.model.goal import Step
 from states.model.state_enums import Direction
-from tests.sim.test_stack_by_hand import fence
+from states.subjects.fsck.plan import goals_without_mounts, node_for_repair, serving_goal
+from states.subjects.fsck.table import RUN_FSCK
 
 FATAL = "gfs2: fsid=nas:files.0: fatal: filesystem consistency error - inode = 4 2345"
 BEGINS, PASSES = BEGUN.format("r0"), PASSED.format("r0")
@@ -52,7 +55,7 @@ def test_fsck_may_write_only_after_each_node_that_runs_has_unmounted(config, sta
         remote = NodeScriptRunner(config, SimTransport(scene.world, "looks"), scene.world.now)
         await scene.brought_up()
         if is_other_off:
-            assert await fence(scene, 0, "--node", nodes[1]) == 0
+            assert await scene.stack.shooting.run(0, f"{FENCE_PATH} --node {nodes[1]}", "", {}) == 0
             assert (await scene.operator.run(degraded=True)).code == 0
         for stop in (None, *goals_without_mounts(goal, await look_at_all_nodes(remote), "r0", nodes)):
             assert stop is None or (await scene.operator.go(stop)).code == 0
@@ -64,6 +67,11 @@ def test_fsck_may_write_only_after_each_node_that_runs_has_unmounted(config, sta
 
     play(0, act, config, make=stack)
     assert refusals == ["unmounted-for-repair"] * (1 if is_other_off else 2) + [None]
+
+
+def test_a_repair_finds_a_volume_whose_names_cluster_toml_leaves_out():
+    config = evolve(stack_config(), filesystem={"files": FilesystemSection("r0", "/srv/files")})
+    assert devices_of_mounts(config, "r0", config.storage_nodes[0]) == {"/srv/files": "/dev/vg_files/files"}
 
 
 CHECK_OF_A_GFS2_IN_USE = """\

@@ -16,11 +16,11 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import situations
-from states.abilities.preparation.plan import plan_preparation
-from states.abilities.preparation.steps import ServerFacts
 from states.machines.all_tables import JOBS, MACHINES
 from states.model import state_table
 from states.planning.plan import build_plan
+from states.subjects.preparation.plan import plan_preparation
+from states.subjects.preparation.steps import ServerFacts
 from tests.support.golden_plans import ARROWS, planned
 
 TESTS_OF_COMMANDS = {

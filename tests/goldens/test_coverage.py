@@ -8,8 +8,6 @@ from enum import Enum
 
 from fixtures.rules import layer_step_violation, step_violation
 from fixtures.situations import NAMES, Situation, situations
-from states.abilities.growth.steps import WIPE
-from states.abilities.recovery.steps import POWER_CYCLE
 from states.diagnosis.stuck_refusals import WAY_OUT
 from states.handshake import HandshakeVerdict
 from states.machines.all_tables import JOBS, MACHINES, STEP_KINDS
@@ -24,6 +22,8 @@ from states.planning.stack_layers import REMEDY_BY_LAYER_STATE as LAYER_WAY_OUT
 from states.rules import jobs
 from states.rules.invariants import RULES
 from states.rules.stack_layers import LAYER_RULES
+from states.subjects.growth.steps import WIPE
+from states.subjects.splitbrain.steps import POWER_CYCLE
 from tests.support.golden_plans import planned
 
 ALL = situations()

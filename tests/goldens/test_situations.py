@@ -12,13 +12,13 @@ from attrs import evolve
 from fixtures.situations import HERE, Situation, read_facts, situations
 from fixtures.situations.outputs import outputs_text
 from fixtures.situations.write import diagnoses_text, facts_text, plan_text
-from states.abilities.recovery.steps import RECORD_ARCHIVE, SAVE
 from states.model.facts import ClusterFacts
 from states.model.goal import Decision, FreshFactsNeeded, GoalReached, Refused, Waiting
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.expected_effects import facts_after_event, facts_after_step
 from states.planning.plan import Plan, PlanItem, build_plan
+from states.subjects.splitbrain.steps import RECORD_ARCHIVE, SAVE
 from tests.support.golden_plans import planned
 
 ALL = situations()

@@ -11,22 +11,6 @@ import pytest
 from attrs import frozen
 
 from fixtures.situations import situations
-from states.abilities.drift.facts import (
-    cluster_service_records,
-    kernel_setting_differences,
-    removed_parts_still_running,
-)
-from states.abilities.drift.steps import Drift, growth_state, settings_state
-from states.abilities.growth.existing_data import steps_to_keep_existing_data
-from states.abilities.growth.steps import Size, shortfalls, sides_of_each_volume
-from states.abilities.installation.steps import Setup, setup_state
-from states.abilities.recovery.table import current_recovery_stage, recovery_case_for
-from states.abilities.upgrade.steps import Upgrade, identifier_state, metadata_state, node_state
-from states.arbiters.fencing_arbiter import Failover
-from states.arbiters.quorum.table import TieBreakerLink, classify_tie_breaker_link
-from states.arbiters.witness.installation import Enrolment, enrolment_state
-from states.arbiters.witness.plan import classify_rounds
-from states.arbiters.witness.table import Rounds
 from states.machines.all_tables import JOBS, LISTS, MACHINE_OF_ROW, MACHINES
 from states.machines.backing_disk import BackingDisk
 from states.machines.degraded import classify_lone_side
@@ -39,6 +23,18 @@ from states.planning.expected_effects import facts_after_event, facts_after_step
 from states.planning.plan import ledger_after_steps
 from states.rules.backing_disk_repair import is_disk_use_unrecorded
 from states.rules.doubted_disk import classify_doubt
+from states.subjects.drift.facts import cluster_service_records, kernel_setting_differences, removed_parts_still_running
+from states.subjects.drift.steps import Drift, growth_state, settings_state
+from states.subjects.fencing.fencing_arbiter import Failover
+from states.subjects.growth.existing_data import steps_to_keep_existing_data
+from states.subjects.growth.steps import Size, shortfalls, sides_of_each_volume
+from states.subjects.installation.steps import Setup, setup_state
+from states.subjects.quorum.table import TieBreakerLink, classify_tie_breaker_link
+from states.subjects.splitbrain.table import current_recovery_stage, recovery_case_for
+from states.subjects.upgrade.steps import Upgrade, identifier_state, metadata_state, node_state
+from states.subjects.witness.installation import Enrolment, enrolment_state
+from states.subjects.witness.plan import classify_rounds
+from states.subjects.witness.table import Rounds
 from tests.support.golden_plans import ARROWS, planned
 
 ALSO_REACHES = {

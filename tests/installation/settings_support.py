@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.config import load
+from orchestrator.subjects.installation.settings import settings_files
 
 NODES = """
 [cluster]

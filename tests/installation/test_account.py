@@ -6,23 +6,23 @@ import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.installation.parse import ExpectedInstallation, installation_facts
-from orchestrator.abilities.installation.settings import settings_digest
-from orchestrator.abilities.installation.steps import CALLS
-from orchestrator.abilities.preparation.section import PrepareSection
-from orchestrator.abilities.preparation.sudo_rule import find_sudo_rules, remove_sudo_rules
 from orchestrator.config import load, ssh_settings
+from orchestrator.subjects.installation.parse import ExpectedInstallation, installation_facts
+from orchestrator.subjects.installation.settings import settings_digest
+from orchestrator.subjects.installation.steps import CALLS
+from orchestrator.subjects.preparation.section import PrepareSection
+from orchestrator.subjects.preparation.sudo_rule import find_sudo_rules, remove_sudo_rules
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.abilities.installation.facts import admission_digest
-from states.abilities.installation.steps import ADMIT_NODES, MAKE_ACCOUNT, node_logins
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.state_enums import Node
+from states.subjects.installation.facts import admission_digest
+from states.subjects.installation.steps import ADMIT_NODES, MAKE_ACCOUNT, node_logins
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
 
 NODES = ("linux-nas01", "linux-nas02")
-FUNCTIONS = read_scripts("node/look.sh", "abilities/installation/look.sh", *CALLS[MAKE_ACCOUNT].scripts)
+FUNCTIONS = read_scripts("node/look.sh", "subjects/installation/look.sh", *CALLS[MAKE_ACCOUNT].scripts)
 NO_SYSTEMD = "unit_runs() { false; }; look_arbiters() { :; }; look_python() { :; }; on_nodes=yes"
 PREPARE = """sed -i /pam_loginuid/d /etc/pam.d/sshd # it fails in a container
 echo owner:word | chpasswd; rm /etc/sudoers.d/owner; rm -f /run/nologin; mkdir -p /run/sshd; ssh-keygen -A

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from orchestrator.abilities.installation.hand_over import hand_over_files
+from orchestrator.subjects.installation.hand_over import hand_over_files
 from tests.installation.settings_support import GFS2, written
 
 

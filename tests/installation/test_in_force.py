@@ -13,19 +13,19 @@ from attrs import evolve
 
 import orchestrator
 from orchestrator import __version__
-from orchestrator.abilities.installation.fetch import fetch_config
-from orchestrator.abilities.installation.in_force import (
+from orchestrator.config import load
+from orchestrator.config.digest import config_digest
+from orchestrator.config.on_node_paths import NODE_FOLDER
+from orchestrator.errors import ConfigError, RefusedError
+from orchestrator.subjects.installation.fetch import fetch_config
+from orchestrator.subjects.installation.in_force import (
     describe_difference,
     read_file_in_force,
     record_author,
     refuse_undoing,
 )
-from orchestrator.abilities.installation.settings import settings_files
-from orchestrator.abilities.up_down import reach
-from orchestrator.config import load
-from orchestrator.config.digest import config_digest
-from orchestrator.config.on_node_paths import NODE_FOLDER
-from orchestrator.errors import ConfigError, RefusedError
+from orchestrator.subjects.installation.settings import settings_files
+from orchestrator.subjects.up_down import reach
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.redact import HIDDEN
 from orchestrator.transport import CommandExited
@@ -143,7 +143,7 @@ def test_a_secret_that_is_unknown_on_either_side_refuses_nothing(tmp_path):
 def install_release(pair, node, release):
     """With the launcher's line as `copy_program` writes it. A version that is no longer in use may stay for a while."""
     folder = pair.top / node / "version.used"
-    (line,) = (one for one in read_scripts("abilities/installation/steps.sh").splitlines() if "export PYTHONP" in one)
+    (line,) = (one for one in read_scripts("subjects/installation/steps.sh").splitlines() if "export PYTHONP" in one)
     pair.write(node, NODE_FOLDER / "orchestrate", f"#!/bin/sh\n{line.strip().replace('$folder', str(folder))}\n")
     source = Path(orchestrator.__file__).read_text()
     for name, number in (("version.used", release), ("version.left", "99.0.0")):

@@ -10,7 +10,7 @@ import pytest
 
 from orchestrator.text.read_shell_scripts import read_scripts
 
-FUNCTIONS = read_scripts("node/look.sh", "abilities/installation/look.sh", "abilities/installation/steps.sh")
+FUNCTIONS = read_scripts("node/look.sh", "subjects/installation/look.sh", "subjects/installation/steps.sh")
 PEERS = "a owner 192.0.2.1 22\nb owner 192.0.2.2 22"
 ADMIT = f"admit_nodes nas digest owner hosts '{PEERS}' 'ssh-ed25519 A+a' 192.0.2.1 'ssh-ed25519 B/b' 192.0.2.2"
 

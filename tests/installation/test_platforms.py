@@ -13,15 +13,15 @@ import certifi
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.installation.parse import ExpectedInstallation, installation_facts
-from orchestrator.abilities.installation.program import _certificate_files, program_digest
-from orchestrator.abilities.installation.steps import program_archive
-from orchestrator.abilities.installation.wheels import tag_fits
+from orchestrator.subjects.installation.parse import ExpectedInstallation, installation_facts
+from orchestrator.subjects.installation.program import _certificate_files, program_digest
+from orchestrator.subjects.installation.steps import program_archive
+from orchestrator.subjects.installation.wheels import tag_fits
 from orchestrator.text.output_sections import OutputSections
-from states.abilities.installation.facts import NodePlatform
-from states.abilities.installation.problems import installation_alarms
-from states.abilities.installation.steps import COPY_PROGRAM
 from states.planning.plan import build_plan
+from states.subjects.installation.facts import NodePlatform
+from states.subjects.installation.problems import installation_alarms
+from states.subjects.installation.steps import COPY_PROGRAM
 from tests.installation.settings_support import SERVICE, written
 from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, bare, changed, installed, repaired, with_tickets
 

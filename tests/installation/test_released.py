@@ -9,17 +9,17 @@ from pathlib import Path
 import pytest
 import structlog
 
-from orchestrator.abilities.history.file import parse_history
-from orchestrator.arbiters.witness.parse import witness_facts
 from orchestrator.config import load
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.node.records import format_drill_record, format_service_record, parse_node_records
 from orchestrator.run.journal import Journal
+from orchestrator.subjects.history.file import parse_history
+from orchestrator.subjects.witness.parse import witness_facts
 from orchestrator.supervisor.listeners.alerts import load_alert_state
-from states.abilities.verify.record import parse_verify_record
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer
+from states.subjects.verify.record import parse_verify_record
 from tests.installation.reworded_support import with_plain_names
 from tests.support.released_commands import LATER, typed
 

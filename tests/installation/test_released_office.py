@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.abilities.versions.places import snapshot_name
 from orchestrator.config import load
-from orchestrator.file_server.samba.share_lines import PRIVATE_FOLDER_SCRIPT
 from orchestrator.run.journal import Journal
-from states.abilities.backup.record import parse_record
+from orchestrator.subjects.samba.share_lines import PRIVATE_FOLDER_SCRIPT
+from orchestrator.subjects.versions.places import snapshot_name
+from states.subjects.backup.record import parse_record
 from tests.backup.office_support import started_office
 from tests.installation.released_file_server_support import NODES
 from tests.project.surface import RELEASED

@@ -15,13 +15,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orchestrator.abilities.installation.hand_over import hand_over_files
-from orchestrator.abilities.installation.program import packed_program, program_digest
-from orchestrator.abilities.installation.settings import settings_files
 from orchestrator.config import load
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import ConfigError
 from orchestrator.layers.profiles import profile_of
+from orchestrator.subjects.installation.hand_over import hand_over_files
+from orchestrator.subjects.installation.program import packed_program, program_digest
+from orchestrator.subjects.installation.settings import settings_files
 from orchestrator.supervisor import config_change_alarm
 from orchestrator.text.write_toml import toml_value
 from tests.installation.settings_support import GFS2, NODES, SERVICE, on_a_node, written
@@ -157,7 +157,7 @@ def test_the_packed_program_runs_with_nothing_else_but_cffi(tmp_path):
     (tmp_path / os.path.basename(_cffi_backend.__file__)).symlink_to(_cffi_backend.__file__)  # noqa: PTH119
     code = (
         "import orchestrator.cli.supervise, orchestrator.names.dns_update, orchestrator.web, asyncssh, httpx;"
-        "from orchestrator.abilities.installation.program import packed_program, program_digest;"
+        "from orchestrator.subjects.installation.program import packed_program, program_digest;"
         "print(program_digest(), len(packed_program()) // 2**20)"
     )
     done = subprocess.run([sys.executable, "-S", "-c", code], cwd=tmp_path, capture_output=True, text=True)

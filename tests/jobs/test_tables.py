@@ -6,17 +6,17 @@ from attrs import evolve
 
 from fixtures.situations import HERE, load
 from orchestrator.run.job import RowWork
-from states.abilities.backup.record import JobOnNode, Stage
-from states.abilities.backup.restore import RestoreTarget
-from states.abilities.backup.table import BackupKind, BackupState, FileRestoreState, rebuild_state
-from states.abilities.drill.plan import DrillPlan
-from states.abilities.drill.table import Victim
-from states.abilities.fsck.table import Check, Repair
-from states.abilities.versions.table import VersionState, restore_state
 from states.machines.all_tables import JOBS, MACHINES
 from states.model.goal import RunState, Step
 from states.model.state_enums import Role
 from states.planning.step_safety_gate import refuse_if_rule_violated
+from states.subjects.backup.record import JobOnNode, Stage
+from states.subjects.backup.restore import RestoreTarget
+from states.subjects.backup.table import BackupKind, BackupState, FileRestoreState, rebuild_state
+from states.subjects.drill.plan import DrillPlan
+from states.subjects.drill.table import Victim
+from states.subjects.fsck.table import Check, Repair
+from states.subjects.versions.table import VersionState, restore_state
 from tests.support.jobs import UnrecordedJob
 from tests.support.stack_cluster import CTDB, ONE, facts_of, goal_of, loaded, with_side
 

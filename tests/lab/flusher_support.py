@@ -6,7 +6,7 @@ import shlex
 from unittest import mock
 
 from fixtures.lab.system import wait_until
-from orchestrator.file_server.flusher import files, install
+from orchestrator.subjects.flusher import files, install
 from tests.lab.cluster import N1
 from tests.layers.shares.samba_support import Samba
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from fixtures.clients import office_files
 from fixtures.lab.layout import CLIENT
-from orchestrator.abilities.versions.paths import format_time
+from orchestrator.subjects.versions.paths import format_time
 from tests.lab.cluster import N1, N2
 from tests.lab.office import until
 from tests.lab.versions_support import alarms, run_well, serving, take

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.abilities.recovery.archive import Archive
-from orchestrator.abilities.recovery.restore_image import restore_victim_image
+from orchestrator.subjects.splitbrain.archive import Archive
+from orchestrator.subjects.splitbrain.restore_image import restore_victim_image
 from tests.lab.cluster import N1, N2, Cluster
 from tests.lab.saved import copy_of, gi, image_of
 

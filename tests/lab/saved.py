@@ -9,12 +9,12 @@ from typing import TypeVar
 
 import anyio
 
-from orchestrator.abilities.recovery.archive import Archive
-from orchestrator.abilities.recovery.restore_image import restore_victim_image
-from orchestrator.abilities.recovery.save_blocks import SaveRequest
 from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import load
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.subjects.splitbrain.archive import Archive
+from orchestrator.subjects.splitbrain.restore_image import restore_victim_image
+from orchestrator.subjects.splitbrain.save_blocks import SaveRequest
 from tests.lab.cluster import DISK, N1, N2, Cluster
 
 VICTIM, SURVIVOR = N2, N1

@@ -14,9 +14,9 @@ from fixtures.lab import LabSpec
 from fixtures.lab.layout import GFS2_PACKAGES
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.sim.layers.stage import stack_config
-from orchestrator.abilities.write_cache.probe import SCRIPT as WRITE_CACHE_SCRIPT
 from orchestrator.config.mount_options import mount_options
 from orchestrator.config.share import ShareSection
+from orchestrator.subjects.gfs2.write_cache import SCRIPT as WRITE_CACHE_SCRIPT
 from tests.lab.cluster import N1, booted
 from tests.lab.flusher_support import LabNode, install_flusher, wait_until_fast
 from tests.layers.shares.samba_support import Samba

@@ -9,7 +9,7 @@ import pytest
 
 from fixtures.clients import discovery
 from fixtures.lab.layout import CLIENT
-from orchestrator.file_server.discovery.files import UNIT
+from orchestrator.subjects.discovery.files import UNIT
 from tests.lab.cluster import N1, N2
 from tests.lab.office import until
 from tests.lab.task_pages import type_here, type_well

@@ -14,7 +14,7 @@ from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT
 from fixtures.lab.notes import ADDRESS
 from orchestrator.config.load import load
-from orchestrator.file_server.exports import SUBJECT, apply_exports_argv
+from orchestrator.subjects.exports.layers import SUBJECT, apply_exports_argv
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.lab.cluster import N1, N2, Cluster, booted
 from tests.layers.service.scripts_support import SCRIPT

@@ -12,8 +12,8 @@ import pytest
 from fixtures.lab import LabSpec
 from fixtures.lab.system import wait_until
 from orchestrator.config.share import ShareSection
-from orchestrator.file_server.flusher.files import UNIT
-from orchestrator.file_server.flusher.on_node import places
+from orchestrator.subjects.flusher.files import UNIT
+from orchestrator.subjects.flusher.on_node import places
 from tests.lab.cluster import DISK, booted
 from tests.lab.flusher_support import LabNode, install_flusher, mounted_sync, wait_until_fast
 from tests.layers.shares.samba_support import Samba

@@ -5,8 +5,8 @@ import re
 import pytest
 
 from fixtures.lab import LabSpec
-from orchestrator.abilities.gfs2_cache.install import UNIT
-from orchestrator.abilities.snapshots.freeze import SCRIPT as FREEZE_SCRIPT
+from orchestrator.subjects.gfs2.cache_limit import UNIT
+from orchestrator.subjects.snapshots.freeze import SCRIPT as FREEZE_SCRIPT
 from tests.lab.cluster import N1, N2, Cluster, booted
 from tests.lab.working_day_support import Server, cost_of
 

@@ -10,8 +10,8 @@ import pytest
 
 from fixtures.lab import LabSpec
 from fixtures.lab.layout import parse_size
-from orchestrator.abilities.versions.paths import format_time
-from orchestrator.abilities.versions.places import MOUNTS_DIR, stamp_of, version_folder
+from orchestrator.subjects.versions.paths import format_time
+from orchestrator.subjects.versions.places import MOUNTS_DIR, stamp_of, version_folder
 from tests.lab.cluster import N1, N2, booted
 from tests.lab.office import keep_logs, until
 from tests.lab.versions_support import alarms, listed, run_well, serving, take

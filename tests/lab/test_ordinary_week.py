@@ -13,7 +13,7 @@ from fixtures.clients import own_programs
 from fixtures.lab.containers import containers
 from fixtures.lab.layout import CLIENT
 from fixtures.torture.versioned_server import BACKUP, START_REPOSITORY
-from orchestrator.abilities.versions.paths import format_time
+from orchestrator.subjects.versions.paths import format_time
 from tests.lab.cluster import N1, N2
 from tests.lab.office import ALERTS, alerts, raised_alerts, until
 from tests.lab.ransomware_support import (

@@ -7,8 +7,8 @@ import shlex
 import pytest
 
 from fixtures.lab import LabSpec
-from orchestrator.abilities.versions import failed_pool, places
-from orchestrator.abilities.versions.take import node_shell
+from orchestrator.subjects.versions import failed_pool, places
+from orchestrator.subjects.versions.take import node_shell
 from tests.lab.cluster import DISK, N1, booted
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.abilities.recovery.archive import Archive
+from orchestrator.subjects.splitbrain.archive import Archive
 from tests.lab.cluster import DISK, N1, N2, Cluster
 from tests.lab.recover_support import (
     LONG,

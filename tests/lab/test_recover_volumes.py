@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.abilities.recovery.restore_image import restore_victim_image
-from orchestrator.abilities.recovery.volume_archives import VolumeArchives
+from orchestrator.subjects.splitbrain.restore_image import restore_victim_image
+from orchestrator.subjects.splitbrain.volume_archives import VolumeArchives
 from tests.lab.cluster import DISK, N1, N2, Cluster
 from tests.lab.saved import copy_of
 

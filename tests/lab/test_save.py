@@ -12,18 +12,18 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.recovery.archive import Archive, SaveFailedError
-from orchestrator.abilities.recovery.extents import Extents
-from orchestrator.abilities.recovery.manifest import ChangedBlocks, Manifest
-from orchestrator.abilities.recovery.restore_image import restore_victim_image
-from orchestrator.abilities.recovery.save_blocks import (
+from orchestrator.errors import OrchestrateError, RefusedError
+from orchestrator.run.progress_listener import SilentProgressListener
+from orchestrator.subjects.splitbrain.archive import Archive, SaveFailedError
+from orchestrator.subjects.splitbrain.extents import Extents
+from orchestrator.subjects.splitbrain.manifest import ChangedBlocks, Manifest
+from orchestrator.subjects.splitbrain.restore_image import restore_victim_image
+from orchestrator.subjects.splitbrain.save_blocks import (
     SaveRequest,
     read_survivor_extents,
     read_victim_extents,
     save_victim_blocks,
 )
-from orchestrator.errors import OrchestrateError, RefusedError
-from orchestrator.run.progress_listener import SilentProgressListener
 from states.watch.resync_progress import ResyncProgress
 from tests.bench.saving import share_of_dd
 from tests.lab.cluster import DISK, N1, N2, Cluster

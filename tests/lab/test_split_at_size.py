@@ -10,9 +10,9 @@ import time
 import pytest
 
 from fixtures.lab import LabSpec
-from orchestrator.abilities.recovery.archive import Archive
 from orchestrator.config import load
 from orchestrator.drbd.files import render_resource_file
+from orchestrator.subjects.splitbrain.archive import Archive
 from states.model.facts import DrbdGeneration
 from tests.lab.cluster import DISK, N1, N2, Cluster, booted
 

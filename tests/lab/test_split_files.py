@@ -16,19 +16,19 @@ from attrs import define
 
 from fixtures.lab import LabSpec
 from fixtures.lab.config import FILE_SERVER, _fence
-from orchestrator.abilities.recovery.compare_files import (
+from orchestrator.cli.common import connect_to_nodes
+from orchestrator.config import load
+from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.subjects.splitbrain.compare_files import (
     approximate_file_report,
     exact_file_report,
     remove_inspection_mounts,
 )
-from orchestrator.abilities.recovery.dump_md import parse_metadata_dump
-from orchestrator.abilities.recovery.extents import Extents
-from orchestrator.abilities.recovery.file_changes import FileChangeKind, FileReport
-from orchestrator.abilities.recovery.save_request import VictimAndSurvivor
-from orchestrator.abilities.recovery.saved_files import SavedFiles, extract_all_files, save_changed_files
-from orchestrator.cli.common import connect_to_nodes
-from orchestrator.config import load
-from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.subjects.splitbrain.dump_md import parse_metadata_dump
+from orchestrator.subjects.splitbrain.extents import Extents
+from orchestrator.subjects.splitbrain.file_changes import FileChangeKind, FileReport
+from orchestrator.subjects.splitbrain.save_request import VictimAndSurvivor
+from orchestrator.subjects.splitbrain.saved_files import SavedFiles, extract_all_files, save_changed_files
 from tests.lab.cluster import DISK, N1, N2, Cluster, booted
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]

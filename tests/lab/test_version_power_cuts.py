@@ -7,8 +7,8 @@ import pytest
 from fixtures.clients.crowd import SHARE
 from fixtures.lab.layout import CLIENT
 from fixtures.torture.versioned_server import SUSPENDED
-from orchestrator.abilities.versions.paths import format_time
-from orchestrator.abilities.versions.places import version_folder
+from orchestrator.subjects.versions.paths import format_time
+from orchestrator.subjects.versions.places import version_folder
 from tests.bench.shares_pairs import MOUNT, DescribedGfs2, DescribedPair
 from tests.lab.cluster import DISK, N1, N2
 from tests.lab.office import until

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 from fixtures.lab.layout import CLIENT
-from orchestrator.abilities.versions.paths import format_time
+from orchestrator.subjects.versions.paths import format_time
 from tests.lab.cluster import N1, N2
 from tests.lab.office import until
 from tests.lab.tutorial_support import BOTH_SERVE, ONE_SERVES, blank_office, steps, type_step

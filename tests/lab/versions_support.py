@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from fixtures.lab.layout import CLIENT
-from orchestrator.abilities.versions.paths import format_time
-from orchestrator.abilities.versions.places import stamp_of
+from orchestrator.subjects.versions.paths import format_time
+from orchestrator.subjects.versions.places import stamp_of
 from tests.lab.cluster import N1, N2, Cluster
 from tests.lab.office import until
 

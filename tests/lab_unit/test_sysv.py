@@ -13,7 +13,7 @@ from fixtures.lab.config import cluster_toml
 from fixtures.lab.layout import LabSpec, Layout
 from fixtures.lab.seed import hosts
 from orchestrator.config import load
-from orchestrator.layers.rhcs.files import PROGRAMS
+from orchestrator.subjects.rhcs.files import PROGRAMS
 from states.health.sysv_order import CORRECT_NUMBERS
 
 SPEC = LabSpec(flavour="sysv")

@@ -11,11 +11,11 @@ from attrs import evolve
 from fixtures.looks import parse_node_facts
 from orchestrator.drbd.adopt.node_survey import parse_node_survey
 from orchestrator.layers.profiles import MODERN_PROFILE, expected_stack
-from orchestrator.layers.rhcs.files import rhcs_required_programs as programs_of_rhel_6
 from orchestrator.node import boot_facts_parser as boot_probe
 from orchestrator.node import look
 from orchestrator.node.boot_facts_parser import parse_boot_facts
 from orchestrator.node.client_access import ClientEndpoint, client_endpoints, mounts_served_by_samba
+from orchestrator.subjects.rhcs.files import rhcs_required_programs as programs_of_rhel_6
 from states.health.boot_facts import BackingDiskSeenByLvm, BootFacts
 from states.health.boot_order import boot_order_findings
 from states.health.client_access import client_access_findings

@@ -10,9 +10,6 @@ from pathlib import Path
 import pytest
 
 from orchestrator.config import Config
-from orchestrator.file_server.samba.files import render_samba_conf
-from orchestrator.layers.fencing.files import quote_fence_agent_option
-from orchestrator.layers.gfs2.files import render_lvm_conf
 from orchestrator.layers.node_file import NodeFile, is_package_default_file
 from orchestrator.layers.profiles import (
     MODERN_PROFILE,
@@ -22,6 +19,9 @@ from orchestrator.layers.profiles import (
 )
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
+from orchestrator.subjects.fencing.files import quote_fence_agent_option
+from orchestrator.subjects.gfs2.files import render_lvm_conf
+from orchestrator.subjects.samba.files import render_samba_conf
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
 from states.model.goal import Step

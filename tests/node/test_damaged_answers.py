@@ -13,15 +13,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from fixtures.looks import parse_node_facts
-from orchestrator.abilities.recovery import dump_md, lvm_metadata
-from orchestrator.abilities.recovery.manifest import Manifest
-from orchestrator.abilities.recovery.node_disk import (
-    CannotInspectError,
-    parse_inspection_mount_results,
-    parse_linear_table,
-    parse_mount_list,
-)
-from orchestrator.abilities.verify import look as online_verify
 from orchestrator.config import load
 from orchestrator.drbd import connection_log, events2, kernel_log, lost_bitmap, proc_drbd
 from orchestrator.drbd.adopt.node_survey import parse_node_survey
@@ -31,11 +22,20 @@ from orchestrator.drbd.definitions.connection_settings import parse_no_quorum_po
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import OrchestrateError
-from orchestrator.layers.firewall.parse import firewall_state_of_ports
 from orchestrator.node.boot_facts_parser import parse_boot_facts
 from orchestrator.node.follow import classify_log_lines
 from orchestrator.node.lease import describe_other_run
 from orchestrator.node.script_runner import parse_node_reply
+from orchestrator.subjects.firewall.parse import firewall_state_of_ports
+from orchestrator.subjects.splitbrain import dump_md, lvm_metadata
+from orchestrator.subjects.splitbrain.manifest import Manifest
+from orchestrator.subjects.splitbrain.node_disk import (
+    CannotInspectError,
+    parse_inspection_mount_results,
+    parse_linear_table,
+    parse_mount_list,
+)
+from orchestrator.subjects.verify import look as online_verify
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited
 from states.model.consent import RecoveryRecord

@@ -3,11 +3,11 @@
 import anyio
 import pytest
 
-from orchestrator.abilities.backup.nodes import BackupNodes
 from orchestrator.config.backup import BackupSection
 from orchestrator.errors import StepFailedError
-from orchestrator.file_server.users.node_calls import require_success
 from orchestrator.node_call import NodeShell
+from orchestrator.subjects.backup.nodes import BackupNodes
+from orchestrator.subjects.users.node_calls import require_success
 from orchestrator.transport import CommandExited, CommandNotSent, OutcomeUnknown, TransportFailure
 
 

@@ -16,12 +16,12 @@ from orchestrator.cli.journal import journal
 from orchestrator.config import load
 from orchestrator.config.without_secrets import config_without_secrets
 from orchestrator.errors import ConfigError
-from orchestrator.layers.service.health_checks import health_check_script
 from orchestrator.node import look
 from orchestrator.node.redacting_transport import RedactingTransport, SecretRedactor
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command
 from orchestrator.run.journal import Journal
+from orchestrator.subjects.service.health_checks import health_check_script
 from orchestrator.text.redact import redact_secrets
 from orchestrator.transport import CommandExited, KilledBySignal, Outcome
 

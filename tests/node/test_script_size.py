@@ -13,7 +13,7 @@ from orchestrator.text.read_shell_scripts import PACKAGE
 
 OF_A_SERVICE = (look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts)
 SCRIPTS = tuple(dict.fromkeys((*OF_A_SERVICE, *RHCS_PROFILE.look_scripts, *RHCS_PROFILE.act_scripts)))
-HANDLER = sorted((*PACKAGE.glob("layers/fencing/handler/*.sh"), *PACKAGE.glob("arbiters/*/*.sh")))
+HANDLER = sorted((*PACKAGE.glob("subjects/fencing/handler/*.sh"), *PACKAGE.glob("subjects/witness/*.sh")))
 SCRIPTS += tuple(path.read_text() for path in HANDLER)
 MOST_BYTES = 122 * 1024
 """Of 128 KiB. The rest is for the steps, with the files that they write. A longer script is sent in pieces."""

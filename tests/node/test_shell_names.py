@@ -8,28 +8,28 @@ from functools import cache
 
 import pytest
 
-from orchestrator.abilities.recovery import node_commands_for_saving
-from orchestrator.abilities.snapshots import view
-from orchestrator.abilities.versions import take
-from orchestrator.arbiters.handler import join_handler
 from orchestrator.node.follow import node_follower
 from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.subjects.fencing.handler_script import join_handler
+from orchestrator.subjects.snapshots import view
+from orchestrator.subjects.splitbrain import node_commands_for_saving
+from orchestrator.subjects.versions import take
 from orchestrator.text.node_records import RECORD_PATHS, STATE
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
 from tests.node.shell_variables_support import variables_by_function
 
 FILES = {str(path.relative_to(PACKAGE)): path.read_text() for path in sorted(PACKAGE.rglob("*.sh"))}
 HANDLERS = {
-    "agents": join_handler("arbiters/agents/handler.sh"),
-    "witness": join_handler("arbiters/witness/round.sh", "arbiters/witness/handler.sh"),
+    "agents": join_handler("subjects/fencing/handler/agents.sh"),
+    "witness": join_handler("subjects/witness/round.sh", "subjects/witness/handler.sh"),
 }
 PROGRAMS = {
     **HANDLERS,
-    "rhcs handler": FILES["layers/rhcs/fence.sh"],
+    "rhcs handler": FILES["subjects/rhcs/fence.sh"],
     "follower": node_follower.SCRIPT,
     "backup": view.SCRIPT,
     "save": node_commands_for_saving.FUNCTIONS,
-    "health checks": FILES["node/load.sh"] + FILES["layers/service/health_checks.sh"],
+    "health checks": FILES["node/load.sh"] + FILES["subjects/service/health_checks.sh"],
 }
 ONLY_IN_PROGRAMS = r"/handler[/.]|rhcs/fence|/follow/|snapshots/view|recovery/(files|save)|health_checks"
 LOOKS_AND_STEPS = [name for name in FILES if not re.search(ONLY_IN_PROGRAMS, name)]
@@ -147,4 +147,4 @@ def test_scripts_take_the_paths_of_records_from_the_list():
 def test_no_script_is_read_without_the_paths_of_its_records():
     """The handler for cman finds its own folder, because RHEL 6 has no /run."""
     direct = [path for path in PACKAGE.rglob("*.py") if re.search(r"\.sh.\)\.read_text", path.read_text())]
-    assert direct == [PACKAGE / "layers/rhcs/files.py"]
+    assert direct == [PACKAGE / "subjects/rhcs/files.py"]

@@ -6,8 +6,8 @@ from pathlib import Path
 import anyio
 import pytest
 
-from orchestrator.abilities.preparation import look
 from orchestrator.config import load
+from orchestrator.subjects.preparation import look
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
@@ -32,7 +32,7 @@ done >Packages
 echo 'deb [trusted=yes] file:/srv/debs ./' >/etc/apt/sources.list
 rm -f /usr/sbin/policy-rc.d /etc/apt/sources.list.d/*
 """
-STEPS = look.SCRIPT + "\n" + read_scripts("abilities/preparation/steps.sh")
+STEPS = look.SCRIPT + "\n" + read_scripts("subjects/preparation/steps.sh")
 
 
 @pytest.mark.timeout(1800)  # on a fresh machine it builds the image, beside the other tests

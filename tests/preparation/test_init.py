@@ -8,9 +8,6 @@ import click
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.preparation.hardware import parse_hardware
-from orchestrator.abilities.preparation.look import needed_programs
-from orchestrator.abilities.preparation.new_config import remarks_on, render_new_pair
 from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_safeguards
 from orchestrator.cli.init_safeguards import safeguard_lines
 from orchestrator.config.load import parse_config_leniently
@@ -18,9 +15,12 @@ from orchestrator.config.stack_sections import lvm_size_in_bytes
 from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.errors import ConfigError, UserDeclinedError
 from orchestrator.probes.left_out import left_out_problems
+from orchestrator.subjects.preparation.hardware import parse_hardware
+from orchestrator.subjects.preparation.look import needed_programs
+from orchestrator.subjects.preparation.new_config import remarks_on, render_new_pair
 from orchestrator.text.output_sections import OutputSections
-from states.abilities.preparation.plan import new_volume_kib
 from states.model.sizes import MIB, internal_metadata_kib
+from states.subjects.preparation.plan import new_volume_kib
 from tests.preparation.init_support import BOTH, GIVEN, at_terminal, loaded
 from tests.preparation.servers_support import PRINTED, SERVERS, TYPED
 

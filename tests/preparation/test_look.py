@@ -8,9 +8,9 @@ from pathlib import Path
 import anyio
 import pytest
 
-from orchestrator.abilities.preparation.hardware import parse_description
-from orchestrator.abilities.preparation.look import SCRIPT, read_package_plan
 from orchestrator.config import load
+from orchestrator.subjects.preparation.hardware import parse_description
+from orchestrator.subjects.preparation.look import SCRIPT, read_package_plan
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.transport import CommandExited
 

@@ -3,10 +3,10 @@
 import pytest
 from attrs import evolve
 
-from states.abilities.preparation.plan import plan_preparation, preparation_problems
-from states.abilities.preparation.steps import DiskDescription, Preparing, ServerFacts
-from states.abilities.symptoms.problems import next_step_with_symptoms
 from states.model.remedy import UP, Advice
+from states.subjects.preparation.plan import plan_preparation, preparation_problems
+from states.subjects.preparation.steps import DiskDescription, Preparing, ServerFacts
+from states.subjects.symptoms.problems import next_step_with_symptoms
 
 GIB = 1 << 20
 A = ServerFacts("a", volume="/dev/pair/r0", disk="/dev/sdb", disk_kib=100 * GIB)

@@ -5,12 +5,12 @@ import subprocess
 import anyio
 import pytest
 
-from orchestrator.abilities.preparation.hardware import parse_hardware
-from orchestrator.abilities.preparation.look import SCRIPT
-from orchestrator.abilities.preparation.new_config import remarks_on, render_new_pair
 from orchestrator.cli import discover
 from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.errors import ConfigError
+from orchestrator.subjects.preparation.hardware import parse_hardware
+from orchestrator.subjects.preparation.look import SCRIPT
+from orchestrator.subjects.preparation.new_config import remarks_on, render_new_pair
 from orchestrator.text.output_sections import OutputSections
 from tests.preparation.init_support import BOTH, at_terminal, loaded
 from tests.preparation.servers_support import PRINTED, TYPED

@@ -5,13 +5,13 @@ import tomllib
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.preparation.new_config import render_new_pair
 from orchestrator.drbd.adopt.in_force import NodeInForce, NodesInForce
 from orchestrator.drbd.adopt.settle_defaults import settle_defaults, with_connection_defaults
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.file_server.samba.files import render_samba_conf
-from orchestrator.file_server.shares.strangers import NodeSamba, closing_lines
-from orchestrator.file_server.shares.top_folders import top_folders_call
+from orchestrator.subjects.preparation.new_config import render_new_pair
+from orchestrator.subjects.samba.files import render_samba_conf
+from orchestrator.subjects.shares.strangers import NodeSamba, closing_lines
+from orchestrator.subjects.shares.top_folders import top_folders_call
 from orchestrator.text.write_toml import toml_value
 from states.model.facts import DrbdGeneration
 from tests.preparation.init_support import BOTH, loaded

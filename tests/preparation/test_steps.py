@@ -5,10 +5,10 @@ import subprocess
 
 import pytest
 
-from orchestrator.abilities.preparation.run import _failure_message
+from orchestrator.subjects.preparation.run import _failure_message
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.abilities.preparation.plan import plan_preparation
-from states.abilities.preparation.steps import ServerFacts
+from states.subjects.preparation.plan import plan_preparation
+from states.subjects.preparation.steps import ServerFacts
 
 APT_GET = """#!/bin/sh
 [ "$1" = install ] || exit 0
@@ -25,7 +25,7 @@ def install(tmp_path):
     (tmp_path / "apt-get").write_text(APT_GET)
     (tmp_path / "apt-get").chmod(0o755)
     (tmp_path / "smbd.service").touch()
-    script = f"""{read_scripts("abilities/preparation/look.sh", "abilities/preparation/steps.sh")}
+    script = f"""{read_scripts("subjects/preparation/look.sh", "subjects/preparation/steps.sh")}
         have() {{ [ "$1" = apt-get ]; }}; dpkg() {{ :; }}
         START_POLICY=./policy UNIT_FOLDER=. INSTALLING_FILE=./installing
         run_package_manager 'corosync smbd' corosync"""
@@ -64,7 +64,7 @@ def test_the_owners_policy_stays(install, tmp_path):
 )
 def test_a_volume_that_has_its_name_is_never_made_again(volume, calls):
     """A power cut came before the group lost its tag. The volume has got files since, and is inactive today."""
-    script = f"""{read_scripts("abilities/preparation/look.sh", "abilities/preparation/steps.sh")}
+    script = f"""{read_scripts("subjects/preparation/look.sh", "subjects/preparation/steps.sh")}
         pvs() {{ echo pair orchestrate-unfinished; }}; lvs() {{ [ "$1" = "{volume}" ]; }}
         lvchange() {{ false; }}; wipefs() {{ :; }}; zero_samples() {{ :; }}; time_flushes() {{ :; }}
         for tool in vgcreate vgchange lvremove lvcreate lvrename; do eval "$tool() {{ echo $tool; }}"; done

@@ -17,38 +17,40 @@ from click.testing import CliRunner
 
 from fixtures.situations import HERE, load
 from fixtures.web.month import NOW, month_of_records
-from orchestrator.abilities.clients.before_move import OpenFiles
-from orchestrator.abilities.recovery.assessment_json import assessment_as_json as assessment_document
-from orchestrator.abilities.recovery.file_changes import FileChange, FileChangeKind, FileReport
-from orchestrator.abilities.recovery.file_tree import FileEntry
-from orchestrator.abilities.verify.look import VerifyLogResult
-from orchestrator.abilities.verify.run import VerifyOutcome
 from orchestrator.advice_output import finding_to_json
-from orchestrator.cli import fence, maintenance, move
+from orchestrator.cli import maintenance
 from orchestrator.cli.error_report import ErrorReport
 from orchestrator.cli.explain import explain
-from orchestrator.cli.extract import extract
 from orchestrator.cli.graph import graph
-from orchestrator.cli.migrate import show_migration
 from orchestrator.cli.plan import plan_to_json as plan_document
-from orchestrator.cli.splitbrain import show
 from orchestrator.cli.status import status_to_json as status_document
 from orchestrator.cli.supervise import dry_run_result_to_json as verdict_document
-from orchestrator.cli.up_down import print_run_outcome
-from orchestrator.cli.verify import verify_result_to_json as verify_document
 from orchestrator.config import Config
+from orchestrator.subjects.clients.before_move import OpenFiles
+from orchestrator.subjects.fencing import command as fence
+from orchestrator.subjects.rhcs.migrate_command import show_migration
+from orchestrator.subjects.splitbrain.archives_command import show
+from orchestrator.subjects.splitbrain.assessment_json import assessment_as_json as assessment_document
+from orchestrator.subjects.splitbrain.extract_command import extract
+from orchestrator.subjects.splitbrain.file_changes import FileChange, FileChangeKind, FileReport
+from orchestrator.subjects.splitbrain.file_tree import FileEntry
+from orchestrator.subjects.up_down import move_command as move
+from orchestrator.subjects.up_down.command import print_run_outcome
+from orchestrator.subjects.verify.command import verify_result_to_json as verify_document
+from orchestrator.subjects.verify.look import VerifyLogResult
+from orchestrator.subjects.verify.run import VerifyOutcome
 from orchestrator.supervisor.listeners.alerts import AlertMessage
 from orchestrator.web.history_json import history_to_json
-from states.abilities.history.incidents import history_from_records
-from states.abilities.recovery.assessment import assess_split_brain
-from states.abilities.repair.plan import SupervisorDecision
-from states.abilities.verify.rules import VerifyResult
 from states.health.problem_kinds import SPLIT_BRAIN
 from states.model.facts import ClusterFacts, LayerFact, PendingFenceFact
 from states.model.goal import GoalReached
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.state_enums import Layer
 from states.planning.plan import build_plan
+from states.planning.repair.plan import SupervisorDecision
+from states.subjects.history.incidents import history_from_records
+from states.subjects.splitbrain.assessment import assess_split_brain
+from states.subjects.verify.rules import VerifyResult
 from states.watch.alert_schedule import Alert, AlertPhase
 from states.watch.cluster_snapshot import StateTransition
 from tests.support.stack_cluster import FENCED, OLD_STACK, ONE, OTHER, SERVICE, facts_of, loaded

@@ -19,11 +19,11 @@ import click
 
 import fixtures.lab
 from orchestrator import errors
-from orchestrator.abilities.recovery.manifest import DamagedArchiveError
 from orchestrator.cli import cli
 from orchestrator.config import Config
 from orchestrator.documentation_search import read_manual_pages
 from orchestrator.run.journal import JournalError
+from orchestrator.subjects.splitbrain.manifest import DamagedArchiveError
 from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpResponse, HttpServer
 from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, SnapshotBoard
 from orchestrator.supervisor.listeners.prometheus_format import process_metrics

@@ -289,7 +289,7 @@ def test_the_snippets_of_the_walk_through_are_the_code() -> None:
     walk = (DOCS / "architecture.md").read_text()
     paths = [
         ROOT / "states/model/profiles.py",
-        *(path for path in (ROOT / "orchestrator/file_server/nfs").iterdir() if path.is_file()),
+        *(path for path in (ROOT / "orchestrator/subjects/nfs").iterdir() if path.is_file()),
     ]
     assert "nfs" not in (ROOT / "orchestrator/layers/profiles.py").read_text().lower(), "its row is the only list"
     snippets = re.findall(r"^```\w+\n(.*?)^```$", walk, re.MULTILINE | re.DOTALL)

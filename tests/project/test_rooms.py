@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.subjects import SUBJECTS
 from tests.project.rooms_support import named
 
 HERE = Path(__file__).parents[2]
@@ -25,6 +26,7 @@ ROOMS = {
     "states.watch": "what a supervisor makes of it",
     "orchestrator.text": "text made fit to print",
     "orchestrator": "errors, commands, transport, durable files",
+    "orchestrator.subjects": "a folder for each subject",
     "orchestrator.ssh": "how a node is reached",
     "orchestrator.config": "cluster.toml",
     "orchestrator.names": "DNS, hosts file, program",
@@ -43,9 +45,7 @@ ROOMS = {
     "orchestrator.supervisor": "watches and repairs for as long as it runs",
     "orchestrator.cli": "the commands",
 }
-WINGS = tuple(
-    f"{top}.{wing}" for top in ("states", "orchestrator") for wing in ("abilities", "arbiters", "file_server")
-)
+WINGS = ("states.subjects.", "orchestrator.subjects.")
 """Each folder in these has a part for several rooms, such as its facts, its rules and its plan."""
 KNOWN_TO_CORE = Path(__file__).with_name("subjects_known_to_core.txt")
 """Lines "MODULE SUBJECT". Delete a line when its import has gone. Do not add one: give the subject's folder the code."""
@@ -97,7 +97,7 @@ def test_imports_point_one_way():
 def subjects_known_to_core():
     """The commands are not of the core: each one is about a subject."""
     return {
-        f"{one} {'.'.join(other.split('.')[1:3])}"
+        f"{one} {other.split('.')[2]}"
         for one, other in imports()
         if other.startswith(WINGS) and not one.startswith(WINGS) and room_of(one) != "orchestrator.cli"
     }
@@ -142,8 +142,8 @@ BUILD_COMMANDS = {
     "orchestrator.node.follow.node_follower",
     "orchestrator.supervisor.quick_checks",
     # they make a command now, and send it later or several times
-    "orchestrator.abilities.history.on_nodes",
-    "orchestrator.abilities.recovery.node_commands_for_saving",
+    "orchestrator.subjects.history.on_nodes",
+    "orchestrator.subjects.splitbrain.node_commands_for_saving",
     "orchestrator.supervisor.reboot_notes",
 }
 
@@ -152,6 +152,11 @@ def test_a_node_is_called_in_one_way():
     """Through `orchestrator.node_call`, or as a step."""
     building = {module for module, path in modules().items() if re.search(r"(?<![\w.])Command\(", path.read_text())}
     assert building == BUILD_COMMANDS
+
+
+def test_each_subject_is_in_the_list():
+    folders = {path.parent.name for path in (HERE / "orchestrator/subjects").glob("*/__init__.py")}
+    assert sorted(SUBJECTS) == sorted(folders)
 
 
 def test_every_folder_is_a_room():

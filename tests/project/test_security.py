@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.recovery.saved_files import SavedFiles, extract_all_files
 from orchestrator.cli.invocation import open_invocation
 from orchestrator.logs import write_traceback_file
 from orchestrator.node.script_runner import parse_node_reply
 from orchestrator.probes.set_up import world_readable_findings
 from orchestrator.ssh.line_splitter import LineSplitter
+from orchestrator.subjects.splitbrain.saved_files import SavedFiles, extract_all_files
 from orchestrator.text.sanitize import decode_and_sanitize, sanitize_text
 from orchestrator.transport import CommandExited, CommandNotSent, OutcomeUnknown, TransportFailure
 from tests.drbd.write_definition_support import define
@@ -29,7 +29,7 @@ HELD = {
     "passwords in cluster.toml": "node/test_redacting_transport.py: test_complaints_and_fence_agents_have_none_either",
     "the password for `sudo`": "ssh/test_sudo.py: test_the_password_is_in_no_process_list",
     "passwords on a node": "ssh/test_node_gets.py: test_no_secret_of_a_script_is_in_the_list_of_processes",
-    "passwords of fence agents": "layers/fencing/test_fence_script.py: test_whether_the_agent_reaches_the_power_switch",
+    "passwords of fence agents": "subjects/fencing/test_fence_script.py: test_whether_the_agent_reaches_the_power_switch",
     "a crash report": "project/test_security.py: test_a_crash_report_is_private",
     "URLs for alerts": "supervisor/test_apprise.py: test_the_url_is_in_no_argument_and_no_error",
     "a bundle for support": "cli/test_support_bundle.py: test_a_bundle_has_what_support_needs_and_no_secret",

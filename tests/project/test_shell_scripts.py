@@ -64,17 +64,17 @@ UNQUOTED = frozenset(
 )
 """Variables that stand without quotes: constants, numbers, names that were checked, and lists that are to be split."""
 HERE_ALONE = {
-    ("orchestrator/layers/cluster/look.sh", 3013): "dash and bash both know `-nt`",
+    ("orchestrator/subjects/cluster/look.sh", 3013): "dash and bash both know `-nt`",
     ("orchestrator/node/follow/follow.sh", 3045): "only where bash runs it",
     ("orchestrator/drbd/look_disk.sh", 2017): "whole sectors are wanted: divided first on purpose",
     ("orchestrator/drbd/look_definition.sh", 2069): "only what goes to stderr is wanted",
-    ("orchestrator/abilities/installation/steps.sh", 2016): "another shell is to read the variable",
-    ("orchestrator/abilities/recovery/files.sh", 2016): "another shell is to read the variable",
-    ("orchestrator/abilities/recovery/save.sh", 2016): "another shell is to read the variable",
-    ("orchestrator/abilities/recovery/save.sh", 2046): "a list with colons, to be split at them",
-    ("orchestrator/layers/gfs2/act.sh", 2016): "a word for printf",
-    ("orchestrator/layers/setup/act.sh", 2046): "a list of files, to be split",
-    ("orchestrator/layers/gfs2/act.sh", 2094): "it is appended to, and only its last byte is read",
+    ("orchestrator/subjects/installation/steps.sh", 2016): "another shell is to read the variable",
+    ("orchestrator/subjects/splitbrain/files.sh", 2016): "another shell is to read the variable",
+    ("orchestrator/subjects/splitbrain/save.sh", 2016): "another shell is to read the variable",
+    ("orchestrator/subjects/splitbrain/save.sh", 2046): "a list with colons, to be split at them",
+    ("orchestrator/subjects/gfs2/act.sh", 2016): "a word for printf",
+    ("orchestrator/subjects/setup/act.sh", 2046): "a list of files, to be split",
+    ("orchestrator/subjects/gfs2/act.sh", 2094): "it is appended to, and only its last byte is read",
     ("fixtures/lab/guest/sysv/tools/fence_node.sh", 2046): "options, to be split",
     ("fixtures/lab/guest/sysv/tools/chkconfig.sh", 2231): "a list of run levels, to be split",
 }

@@ -9,12 +9,12 @@ from functools import partial
 from pathlib import Path
 
 from fixtures.clients import office_files
-from orchestrator.abilities.audit.events import Action, FileEvent
-from orchestrator.abilities.ransomware import places
-from orchestrator.abilities.ransomware.samples import read_sample
-from orchestrator.abilities.ransomware.watch import ClientWatch, Reader
-from orchestrator.abilities.versions import places as version_places
-from states.abilities.ransomware.incident import Client
+from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.ransomware import places
+from orchestrator.subjects.ransomware.samples import read_sample
+from orchestrator.subjects.ransomware.watch import ClientWatch, Reader
+from orchestrator.subjects.versions import places as version_places
+from states.subjects.ransomware.incident import Client
 
 BOB = Client("bob", "10.0.0.7", "PC-BOB")
 

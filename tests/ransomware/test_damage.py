@@ -11,11 +11,11 @@ import pytest
 from attrs import evolve
 
 from fixtures.clients import office_files, own_programs, real_formats
-from orchestrator.abilities.ransomware.compare import find_damage
-from orchestrator.abilities.ransomware.undo import Undo
-from orchestrator.abilities.versions.copy_back import FAILED, KEPT, Changes, CopyBack
-from states.abilities.ransomware.damage import ALARM_WEIGHT
-from states.abilities.ransomware.incident import Incident, Touch
+from orchestrator.subjects.ransomware.compare import find_damage
+from orchestrator.subjects.ransomware.undo import Undo
+from orchestrator.subjects.versions.copy_back import FAILED, KEPT, Changes, CopyBack
+from states.subjects.ransomware.damage import ALARM_WEIGHT
+from states.subjects.ransomware.incident import Incident, Touch
 from tests.ransomware.files_support import ATTACKS, BOB, Office, overwrite, overwrite_and_rename, replace
 
 

@@ -10,25 +10,25 @@ from unittest.mock import Mock
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.audit.events import Action, FileEvent
-from orchestrator.abilities.ransomware import enforcer, places, protection, version_check
-from orchestrator.abilities.ransomware.compare import damage_up_to_alarm
-from orchestrator.abilities.ransomware.protection import Protection
-from orchestrator.abilities.ransomware.records import delivery_script, read_incidents
-from orchestrator.abilities.ransomware.version_check import VersionCheck
-from orchestrator.abilities.versions.answers import NodeError
-from orchestrator.abilities.versions.background import Job
-from orchestrator.abilities.versions.places import version_folder
-from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
 from orchestrator.config.versions import VersionsSection
+from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.ransomware import enforcer, places, protection, version_check
+from orchestrator.subjects.ransomware.compare import damage_up_to_alarm
+from orchestrator.subjects.ransomware.protection import Protection
+from orchestrator.subjects.ransomware.records import delivery_script, read_incidents
+from orchestrator.subjects.ransomware.version_check import VersionCheck
+from orchestrator.subjects.versions.answers import NodeError
+from orchestrator.subjects.versions.background import Job
+from orchestrator.subjects.versions.places import version_folder
+from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 from orchestrator.text.utc_time import format_utc
-from states.abilities.ransomware.incident import Client, Incident, Touch, kept_versions, merge_incidents
-from states.abilities.ransomware.mass_change import MARKED_SECONDS, MassChange, marked_versions
-from states.abilities.ransomware.problems import ransomware_problem
-from states.abilities.versions.problems import GuardReport, NamedPool, marked_version_problem
-from states.abilities.versions.room import PoolUse, Room, Snapshots, choose_guard_action
 from states.model.problem import Severity
 from states.model.when_full import WhenFull
+from states.subjects.ransomware.incident import Client, Incident, Touch, kept_versions, merge_incidents
+from states.subjects.ransomware.mass_change import MARKED_SECONDS, MassChange, marked_versions
+from states.subjects.ransomware.problems import ransomware_problem
+from states.subjects.versions.problems import GuardReport, NamedPool, marked_version_problem
+from states.subjects.versions.room import PoolUse, Room, Snapshots, choose_guard_action
 from tests.ransomware.files_support import BOB, Office, overwrite
 
 INCIDENT = Incident("1", 2000.0, 1500.0, "nas01", BOB, 20, ("files/a'b\n.txt",), (Touch(1500.0, "files/a"),))

@@ -8,10 +8,10 @@ from random import Random
 
 from attrs import frozen
 
-from orchestrator.abilities.recovery.archive import Archive, PartialArchive
-from orchestrator.abilities.recovery.extents import BLOCK_BYTES, Extents
-from orchestrator.abilities.recovery.manifest import ChangedBlocks, Manifest
-from orchestrator.abilities.recovery.save_request import SaveRequest
+from orchestrator.subjects.splitbrain.archive import Archive, PartialArchive
+from orchestrator.subjects.splitbrain.extents import BLOCK_BYTES, Extents
+from orchestrator.subjects.splitbrain.manifest import ChangedBlocks, Manifest
+from orchestrator.subjects.splitbrain.save_request import SaveRequest
 
 ONE, TWO = (
     "0000000000000001:0000000000000002:0000000000000003:0000000000000004",

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 import struct
 
-from orchestrator.abilities.recovery.lvm_metadata import (
-    LABEL,
-    MAGIC,
-)
+from orchestrator.subjects.splitbrain.lvm_metadata import LABEL, MAGIC
 
 TEXT = """vg_a {
 id = "x"

@@ -10,9 +10,9 @@ from __future__ import annotations
 from attrs import define, evolve, field, frozen
 from hypothesis import strategies as st
 
-from orchestrator.abilities.recovery.extents import Extents
-from orchestrator.abilities.recovery.file_changes import NodeFileTree
-from orchestrator.abilities.recovery.file_tree import FileEntry
+from orchestrator.subjects.splitbrain.extents import Extents
+from orchestrator.subjects.splitbrain.file_changes import NodeFileTree
+from orchestrator.subjects.splitbrain.file_tree import FileEntry
 
 NAMES = ("a", "b", "c", "d", "e")
 FOLDERS = ("x", "y", "z")

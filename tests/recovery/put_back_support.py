@@ -17,12 +17,12 @@ import pytest
 from attrs import define
 
 from fixtures.local_transport import LocalTransport
-from orchestrator.abilities.placing import on_node
-from orchestrator.abilities.placing.files import Placement
-from orchestrator.abilities.placing.placer import Placer, Preview, describe_mount, rights_in
-from orchestrator.abilities.recovery import node_disk
-from orchestrator.abilities.recovery.files_of_volume import FilesOfVolume, read_saved_files
-from orchestrator.abilities.recovery.saved_files import FILE_LIST_NAME, TAR, SavedFiles
+from orchestrator.subjects.placing import on_node
+from orchestrator.subjects.placing.files import Placement
+from orchestrator.subjects.placing.placer import Placer, Preview, describe_mount, rights_in
+from orchestrator.subjects.splitbrain import node_disk
+from orchestrator.subjects.splitbrain.files_of_volume import FilesOfVolume, read_saved_files
+from orchestrator.subjects.splitbrain.saved_files import FILE_LIST_NAME, TAR, SavedFiles
 from orchestrator.transport import CommandExited
 
 NEEDS_ROOT = pytest.mark.skipif(

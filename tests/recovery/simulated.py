@@ -13,11 +13,11 @@ from fixtures.sim.transport import SimTransport
 from fixtures.sim.truth import Truth
 from fixtures.sim.world import Tempo, World
 from fixtures.situations.simulated import furnish, make
-from orchestrator.abilities.recovery.discard_consent import OperatorChoice, decide_consents
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
-from states.abilities.recovery.assessment import assess_split_brain, goal_for_single_resource
+from orchestrator.subjects.splitbrain.discard_consent import OperatorChoice, decide_consents
 from states.model.state_enums import Direction
+from states.subjects.splitbrain.assessment import assess_split_brain, goal_for_single_resource
 
 
 @define

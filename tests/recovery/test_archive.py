@@ -16,12 +16,12 @@ from attrs import evolve
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from orchestrator.abilities.recovery import archive as module
-from orchestrator.abilities.recovery.archive import Archive, PartialArchive, SaveFailedError, compress_if_worthwhile
-from orchestrator.abilities.recovery.extents import BLOCK_BYTES, Extents
-from orchestrator.abilities.recovery.manifest import ChangedBlocks, DamagedArchiveError, Manifest
-from orchestrator.abilities.recovery.restore_image import restore_victim_image
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
+from orchestrator.subjects.splitbrain import archive as module
+from orchestrator.subjects.splitbrain.archive import Archive, PartialArchive, SaveFailedError, compress_if_worthwhile
+from orchestrator.subjects.splitbrain.extents import BLOCK_BYTES, Extents
+from orchestrator.subjects.splitbrain.manifest import ChangedBlocks, DamagedArchiveError, Manifest
+from orchestrator.subjects.splitbrain.restore_image import restore_victim_image
 from tests.recovery.archive_support import (
     ONE,
     REQUEST,

@@ -10,18 +10,23 @@ from attrs import evolve
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orchestrator.abilities.recovery import archive as archives
-from orchestrator.abilities.recovery import archive_room, compare_files, save_blocks
-from orchestrator.abilities.recovery.archive import Archive
-from orchestrator.abilities.recovery.archive_room import ArchiveRoom, refuse_if_archives_do_not_fit
-from orchestrator.abilities.recovery.extents import Extents
-from orchestrator.abilities.recovery.file_changes import FileChange, FileChangeKind, FileReport
-from orchestrator.abilities.recovery.file_layout import PIECE, sectors_that_may_differ
-from orchestrator.abilities.recovery.file_tree import FileEntry
-from orchestrator.abilities.recovery.file_tree_parser import FilefragParser
-from orchestrator.abilities.recovery.restore_image import restore_victim_image
-from orchestrator.abilities.recovery.saved_files import NoSuchFileError, SavedFiles, extract_all_files, extract_one_file
 from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.subjects.splitbrain import archive as archives
+from orchestrator.subjects.splitbrain import archive_room, compare_files, save_blocks
+from orchestrator.subjects.splitbrain.archive import Archive
+from orchestrator.subjects.splitbrain.archive_room import ArchiveRoom, refuse_if_archives_do_not_fit
+from orchestrator.subjects.splitbrain.extents import Extents
+from orchestrator.subjects.splitbrain.file_changes import FileChange, FileChangeKind, FileReport
+from orchestrator.subjects.splitbrain.file_layout import PIECE, sectors_that_may_differ
+from orchestrator.subjects.splitbrain.file_tree import FileEntry
+from orchestrator.subjects.splitbrain.file_tree_parser import FilefragParser
+from orchestrator.subjects.splitbrain.restore_image import restore_victim_image
+from orchestrator.subjects.splitbrain.saved_files import (
+    NoSuchFileError,
+    SavedFiles,
+    extract_all_files,
+    extract_one_file,
+)
 from tests.recovery.huge_file_support import LAST, MIB, SIZE, TIB, filefrag, nodes_with_huge_file
 from tests.recovery.victim_saver_support import Hears, place_of
 from tests.support.two_nodes import SURVIVOR, VICTIM, two_nodes

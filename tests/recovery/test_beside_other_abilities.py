@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.recovery import node_disk
-from orchestrator.abilities.snapshots import freeze
-from orchestrator.cli import recover
 from orchestrator.errors import RefusedError
+from orchestrator.subjects.snapshots import freeze
+from orchestrator.subjects.splitbrain import command as recover
+from orchestrator.subjects.splitbrain import node_disk
 from states.model.consent import Consent
 from states.model.state_enums import Layer
 from tests.support.stack_cluster import FENCED, ONE, SERVICE, facts_of, goal_of, loaded, with_layer

@@ -11,12 +11,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orchestrator.abilities.recovery.archive import Archive
-from orchestrator.abilities.recovery.print_file_report import _format_timestamp
-from orchestrator.abilities.recovery.saved_files import SavedFiles, extract_all_files
-from orchestrator.abilities.recovery.volume_archives import VolumeArchives
 from orchestrator.errors import OrchestrateError
 from orchestrator.run.journal import Journal, intents_without_outcome, read_records
+from orchestrator.subjects.splitbrain.archive import Archive
+from orchestrator.subjects.splitbrain.print_file_report import _format_timestamp
+from orchestrator.subjects.splitbrain.saved_files import SavedFiles, extract_all_files
+from orchestrator.subjects.splitbrain.volume_archives import VolumeArchives
 from tests.support.damage import damaged
 from tests.support.strategies import STEADY
 

@@ -8,13 +8,13 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import HERE, load
-from orchestrator.abilities.recovery.discard_consent import OperatorChoice, decide_consents
-from orchestrator.render.split_brain import print_split_brain_assessment
-from states.abilities.recovery.assessment import SplitBrainAssessment, assess_split_brain
-from states.abilities.recovery.rules import refuse_late_victim_withdrawal
+from orchestrator.subjects.splitbrain.discard_consent import OperatorChoice, decide_consents
+from orchestrator.subjects.splitbrain.print_plan import print_split_brain_assessment
 from states.model.facts import OperationClaimFact
 from states.model.goal import Goal, ReadySteps, RunLedger
 from states.planning.decide import decide
+from states.subjects.splitbrain.assessment import SplitBrainAssessment, assess_split_brain
+from states.subjects.splitbrain.rules import refuse_late_victim_withdrawal
 
 SITUATION = load(HERE / "recover-two-split")
 FACTS, GOAL = SITUATION.facts, evolve(SITUATION.goal, consents=())

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.abilities.recovery.dump_md import DumpError, parse_metadata_dump
-from orchestrator.abilities.recovery.extents import BLOCK_BYTES, Extents
+from orchestrator.subjects.splitbrain.dump_md import DumpError, parse_metadata_dump
+from orchestrator.subjects.splitbrain.extents import BLOCK_BYTES, Extents
 from tests.recovery.extents_support import printed
 from tests.support.captures import captured
 

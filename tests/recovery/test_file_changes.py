@@ -9,16 +9,16 @@ import time
 import pytest
 from hypothesis import example, given
 
-from orchestrator.abilities.recovery.extents import Extents
-from orchestrator.abilities.recovery.file_changes import (
+from orchestrator.subjects.splitbrain.extents import Extents
+from orchestrator.subjects.splitbrain.file_changes import (
     FileChangeKind,
     FileReport,
     NodeFileTree,
     classify_file_changes,
     count_unowned_blocks,
 )
-from orchestrator.abilities.recovery.file_tree import FileEntry
-from orchestrator.abilities.recovery.print_file_report import print_file_table
+from orchestrator.subjects.splitbrain.file_tree import FileEntry
+from orchestrator.subjects.splitbrain.print_file_report import print_file_table
 from tests.recovery.history import Copy, apart, operations
 from tests.support.captures import captured
 from tests.support.strategies import STEADY

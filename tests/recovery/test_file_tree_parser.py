@@ -12,23 +12,23 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.abilities.recovery import file_tree_parser, node_disk
-from orchestrator.abilities.recovery.compare_files import blocks_with_other_digest
-from orchestrator.abilities.recovery.extents import Extents
-from orchestrator.abilities.recovery.file_tree_parser import (
+from orchestrator.subjects.splitbrain import file_tree_parser, node_disk
+from orchestrator.subjects.splitbrain.compare_files import blocks_with_other_digest
+from orchestrator.subjects.splitbrain.extents import Extents
+from orchestrator.subjects.splitbrain.file_tree_parser import (
     FilefragParser,
     FileSystemLayout,
     TreeError,
     gunzip,
     parse_file_listing,
 )
-from orchestrator.abilities.recovery.lvm_metadata import (
+from orchestrator.subjects.splitbrain.lvm_metadata import (
     LinearSegment,
     LvmError,
     parse_logical_volumes,
     parse_metadata_text,
 )
-from orchestrator.abilities.recovery.node_disk import (
+from orchestrator.subjects.splitbrain.node_disk import (
     lv_name_from_dm_name,
     parse_inspection_mount_results,
     parse_linear_table,

@@ -4,11 +4,11 @@ import pytest
 
 from fixtures.rules import step_violation
 from fixtures.situations import HERE, NAMES, load
-from states.abilities.recovery.assessment import assess_split_brain
-from states.abilities.recovery.steps import DISCARD_COPY
 from states.model.goal import Step
 from states.planning.expected_effects import facts_after_step
 from states.planning.plan import build_plan
+from states.subjects.splitbrain.assessment import assess_split_brain
+from states.subjects.splitbrain.steps import DISCARD_COPY
 from tests.recovery.simulated import on_stage
 
 ONE, OTHER = NAMES

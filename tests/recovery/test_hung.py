@@ -9,14 +9,14 @@ from attrs import evolve
 
 from fixtures.situations import NAMES, WANTED
 from fixtures.situations.stacked import read_stack
-from orchestrator.abilities.recovery import node_disk
-from orchestrator.cli import recover
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.errors import StepFailedError
 from orchestrator.run.journal import Journal, close_unfinished_steps, intents_without_outcome, read_records
-from states.abilities.recovery.assessment import assess_split_brain
+from orchestrator.subjects.splitbrain import command as recover
+from orchestrator.subjects.splitbrain import node_disk
 from states.model.goal import Goal
 from states.model.state_enums import ConnectionState, Direction, Role
+from states.subjects.splitbrain.assessment import assess_split_brain
 from tests.states.recovery_rules_support import hung
 
 GOAL = Goal(Direction.UP, (WANTED,), stack=read_stack({}, NAMES))

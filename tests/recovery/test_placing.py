@@ -13,12 +13,12 @@ from attrs import evolve
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orchestrator.abilities.placing import on_node, placer
-from orchestrator.abilities.placing.on_node import ACCESS_ACL, Reason, name_to_try
-from orchestrator.abilities.placing.rights import AccountNumbers, SavedRights
-from orchestrator.abilities.recovery.put_back import refuse_without_room
-from orchestrator.abilities.recovery.saved_files import FILE_LIST_NAME, TAR
 from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.subjects.placing import on_node, placer
+from orchestrator.subjects.placing.on_node import ACCESS_ACL, Reason, name_to_try
+from orchestrator.subjects.placing.rights import AccountNumbers, SavedRights
+from orchestrator.subjects.splitbrain.put_back import refuse_without_room
+from orchestrator.subjects.splitbrain.saved_files import FILE_LIST_NAME, TAR
 from orchestrator.transport import OutcomeUnknown, TransportFailure
 from tests.recovery.put_back_support import LABEL, NEEDS_ROOT, WORKROOM, InProcess, Scene, describe, outcomes, shell
 

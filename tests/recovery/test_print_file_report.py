@@ -5,9 +5,9 @@ import io
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.recovery.file_changes import FileChange, FileChangeKind, FileReport
-from orchestrator.abilities.recovery.file_tree import FileEntry
-from orchestrator.abilities.recovery.print_file_report import print_file_table
+from orchestrator.subjects.splitbrain.file_changes import FileChange, FileChangeKind, FileReport
+from orchestrator.subjects.splitbrain.file_tree import FileEntry
+from orchestrator.subjects.splitbrain.print_file_report import print_file_table
 
 HERE = FileEntry("docs/a", "f", 12, 100, 1_766_367_473_000_000_000, 1_766_367_473_000_000_000, "644", "0:0")
 

@@ -14,15 +14,15 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from fixtures.situations import HERE, load
-from orchestrator.abilities.recovery import compare_files, put_back
-from orchestrator.abilities.recovery.node_disk import NodeDisk
-from orchestrator.abilities.recovery.report import how_to_get_files_back
-from orchestrator.abilities.recovery.saved_files import FILE_LIST_NAME
 from orchestrator.cli import common
-from orchestrator.cli import put_back as command
-from orchestrator.cli.splitbrain import splitbrain
 from orchestrator.errors import ConfigError, RefusedError, UserDeclinedError
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.subjects.splitbrain import compare_files, put_back
+from orchestrator.subjects.splitbrain import put_back_command as command
+from orchestrator.subjects.splitbrain.archives_command import splitbrain
+from orchestrator.subjects.splitbrain.node_disk import NodeDisk
+from orchestrator.subjects.splitbrain.report import how_to_get_files_back
+from orchestrator.subjects.splitbrain.saved_files import FILE_LIST_NAME
 from tests.recovery.huge_file_support import LAST, SIZE, nodes_with_huge_file
 from tests.recovery.put_back_support import NEEDS_ROOT, InProcess, shell
 from tests.recovery.victim_saver_support import Hears, place_of

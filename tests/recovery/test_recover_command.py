@@ -6,10 +6,10 @@ from attrs import evolve
 
 from fixtures.situations import HERE, NAMES, NET, load
 from orchestrator.errors import RefusedError
-from states.abilities.recovery.assessment import assess_split_brain, is_recovery_complete
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.generation_identifiers import Identifiers
 from states.model.state_enums import ReplicationState
+from states.subjects.splitbrain.assessment import assess_split_brain, is_recovery_complete
 from tests.recovery.simulated import on_stage
 
 ONE, OTHER = NAMES

@@ -10,11 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.abilities.recovery.archive import Archive
-from orchestrator.abilities.recovery.manifest import DamagedArchiveError
-from orchestrator.abilities.recovery.report import archive_folder_name, unreported_recovery
 from orchestrator.cli.journal import journal
-from orchestrator.cli.splitbrain import splitbrain
 from orchestrator.config import load
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.files import render_resource_file
@@ -25,6 +21,10 @@ from orchestrator.run.journal import (
     last_known_identifiers,
     read_records,
 )
+from orchestrator.subjects.splitbrain.archive import Archive
+from orchestrator.subjects.splitbrain.archives_command import splitbrain
+from orchestrator.subjects.splitbrain.manifest import DamagedArchiveError
+from orchestrator.subjects.splitbrain.report import archive_folder_name, unreported_recovery
 from states.model.consent import RecoveryRecord
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer

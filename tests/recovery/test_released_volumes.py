@@ -13,11 +13,11 @@ import pytest
 import structlog
 
 from orchestrator.cli.journal import journal
-from orchestrator.cli.splitbrain import splitbrain
 from orchestrator.config import load
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.run.journal import Journal, intents_without_outcome
+from orchestrator.subjects.splitbrain.archives_command import splitbrain
 from orchestrator.supervisor.listeners.alerts import load_alert_state
 from states.model.consent import RecoveryRecord
 from states.model.facts import DrbdGeneration

@@ -11,8 +11,10 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import WANTED, pair
-from orchestrator.abilities.recovery.assessment_json import assessment_as_json
-from orchestrator.abilities.recovery.report import (
+from orchestrator.errors import StepFailedError
+from orchestrator.run.journal import Record
+from orchestrator.subjects.splitbrain.assessment_json import assessment_as_json
+from orchestrator.subjects.splitbrain.report import (
     REASON_HUMAN_CHOSE,
     REASON_NOTHING_CHANGED,
     FinishedRecovery,
@@ -21,12 +23,10 @@ from orchestrator.abilities.recovery.report import (
     render_report_text,
     write_report,
 )
-from orchestrator.errors import StepFailedError
-from orchestrator.run.journal import Record
-from states.abilities.recovery.assessment import assess_split_brain
 from states.model.consent import NOT_SAVED, NOTHING_CHANGED, Consent
 from states.model.goal import Goal
 from states.model.state_enums import Direction
+from states.subjects.splitbrain.assessment import assess_split_brain
 from tests.states.recovery_rules_support import ONE, OTHER, consent, split
 
 AGREED = consent(by="anna at this machine")

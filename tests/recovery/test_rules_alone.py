@@ -9,14 +9,14 @@ from attrs import evolve
 from fixtures.search.crash import play
 from fixtures.situations import HERE, NAMES, load
 from fixtures.situations.simulated import make
-from states.abilities.recovery import rules as recovery_rules
-from states.abilities.recovery import table as split_brain_recovery
-from states.abilities.recovery.assessment import assess_split_brain
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.generation_identifiers import Identifiers, MetadataFlag
 from states.model.goal import Refused
 from states.model.state_enums import DiskState, Role
 from states.planning.decide import decide
+from states.subjects.splitbrain import rules as recovery_rules
+from states.subjects.splitbrain import table as split_brain_recovery
+from states.subjects.splitbrain.assessment import assess_split_brain
 
 ONE, OTHER = NAMES
 
@@ -75,9 +75,9 @@ def test_the_rules_import_nothing_from_the_planner():
         alias.name for node in ast.walk(tree) if isinstance(node, ast.ImportFrom | ast.Import) for alias in node.names
     }
     assert not modules & {
-        "states.abilities.recovery.table",
-        "states.abilities.recovery.plan",
-        "states.abilities.recovery.assessment",
+        "states.subjects.splitbrain.table",
+        "states.subjects.splitbrain.plan",
+        "states.subjects.splitbrain.assessment",
     }
     assert "recovery" not in names
 

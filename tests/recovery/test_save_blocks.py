@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.recovery import archive
-from orchestrator.abilities.recovery.archive import Archive, SaveFailedError
-from orchestrator.abilities.recovery.extents import Extents
 from orchestrator.errors import RefusedError
 from orchestrator.run.progress_listener import SilentProgressListener
+from orchestrator.subjects.splitbrain import archive
+from orchestrator.subjects.splitbrain.archive import Archive, SaveFailedError
+from orchestrator.subjects.splitbrain.extents import Extents
 from states.watch.resync_progress import ResyncProgress
 from tests.recovery.archive_support import cut
 from tests.support.two_nodes import PROC, SURVIVOR, VICTIM, Here, two_nodes
@@ -144,7 +144,7 @@ def test_the_whole_device_and_the_survivors_rest(here: Here, tmp_path: Path) -> 
     )
     target = tmp_path / "image"
     target.write_bytes(bytes(made.size))
-    from orchestrator.abilities.recovery.restore_image import restore_victim_image
+    from orchestrator.subjects.splitbrain.restore_image import restore_victim_image
 
     assert restore_victim_image(Archive.open(tmp_path / "r0"), target, lambda *_: None)
     assert target.read_bytes() == here.torn.victim

@@ -37,7 +37,7 @@ def _gone(group: int) -> bool:
 
 
 def test_a_save_that_is_ended_at_any_moment_gives_its_lock_back(tmp_path: Path) -> None:
-    text = resources.files("orchestrator.abilities.recovery").joinpath("save.sh").read_text()
+    text = resources.files("orchestrator.subjects.splitbrain").joinpath("save.sh").read_text()
     view = tmp_path / "view"
     view.write_bytes(bytes(3 << 20))
     script = (
@@ -73,7 +73,7 @@ def _lives(pid: int) -> bool:
 
 def test_a_walk_ends_with_who_asked_for_it(tmp_path: Path) -> None:
     """It has a session of its own; left at work below a view, it would keep that from being taken down."""
-    text = resources.files("orchestrator.abilities.recovery").joinpath("files.sh").read_text()
+    text = resources.files("orchestrator.subjects.splitbrain").joinpath("files.sh").read_text()
     there = tmp_path / "pid"
     script = f"{text}\nroom={tmp_path}\ndetached 30 sh -c 'echo $$ >{there}; exec sleep 60'"
     shell = subprocess.Popen(["sh", "-c", script], start_new_session=True)
@@ -84,7 +84,7 @@ def test_a_walk_ends_with_who_asked_for_it(tmp_path: Path) -> None:
 
 
 def test_what_ends_after_everybody_gave_up_does_not_wait_for_them(tmp_path: Path) -> None:
-    text = resources.files("orchestrator.abilities.recovery").joinpath("files.sh").read_text()
+    text = resources.files("orchestrator.subjects.splitbrain").joinpath("files.sh").read_text()
     script = f"{text}\nroom={tmp_path}\ndetached 5 sh -c ': >{tmp_path}/begun; exec sleep 1'"
     shell = subprocess.Popen(["sh", "-c", script], start_new_session=True)
     try:

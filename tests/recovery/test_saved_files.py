@@ -14,9 +14,11 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from orchestrator.abilities.recovery import node_disk, saved_files
-from orchestrator.abilities.recovery.file_tree_parser import gunzip
-from orchestrator.abilities.recovery.saved_files import (
+from orchestrator.errors import StepFailedError
+from orchestrator.subjects.splitbrain import node_disk, saved_files
+from orchestrator.subjects.splitbrain.extract_command import extract
+from orchestrator.subjects.splitbrain.file_tree_parser import gunzip
+from orchestrator.subjects.splitbrain.saved_files import (
     FILE_LIST_NAME,
     TAR,
     NoSuchFileError,
@@ -24,8 +26,6 @@ from orchestrator.abilities.recovery.saved_files import (
     extract_all_files,
     extract_one_file,
 )
-from orchestrator.cli.extract import extract
-from orchestrator.errors import StepFailedError
 
 NAMES = (
     "vg/lv/a b",

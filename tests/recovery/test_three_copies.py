@@ -7,15 +7,12 @@ import pytest
 from attrs import evolve
 
 from fixtures.rules import step_violation
-from orchestrator.abilities.recovery.assess import assess_chosen_pair, assess_resources
-from orchestrator.abilities.recovery.victim_saver import build_save_request
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.errors import RefusedError
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.steps import step_shell_command
-from states.abilities.recovery.assessment import build_consent
-from states.abilities.recovery.pair_choice import goal_narrowed_to_node_pair
-from states.abilities.recovery.steps import DISCARD, FORGET, RECORD_ARCHIVE, RECORD_CONSENT, SAVE
+from orchestrator.subjects.splitbrain.assess import assess_chosen_pair, assess_resources
+from orchestrator.subjects.splitbrain.victim_saver import build_save_request
 from states.model.generation_identifiers import Identifiers
 from states.model.goal import RunLedger, Step
 from states.model.resource_on_node import ResourceOnNode
@@ -23,6 +20,9 @@ from states.model.state_enums import ConnectionState, Direction, DiskState, Repl
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
+from states.subjects.splitbrain.assessment import build_consent
+from states.subjects.splitbrain.pair_choice import goal_narrowed_to_node_pair
+from states.subjects.splitbrain.steps import DISCARD, FORGET, RECORD_ARCHIVE, RECORD_CONSENT, SAVE
 from tests.states.three_copies_planning_support import ONE, THREE, TWO, seen, unseen, words, written
 
 

@@ -14,17 +14,17 @@ from click.testing import CliRunner
 
 from fixtures import local_transport
 from fixtures.local_transport import LocalBytes
-from orchestrator.abilities.recovery import saved_files
-from orchestrator.abilities.recovery.archive import Archive, SaveFailedError
-from orchestrator.abilities.recovery.extents import Extents
-from orchestrator.abilities.recovery.manifest import DamagedArchiveError
-from orchestrator.abilities.recovery.report import how_to_get_files_back
-from orchestrator.abilities.recovery.restore_image import restore_victim_image
-from orchestrator.abilities.recovery.saved_files import SavedFiles, extract_one_file
-from orchestrator.abilities.recovery.volume_archives import VolumeArchives
-from orchestrator.cli.splitbrain import splitbrain
 from orchestrator.errors import RefusedError
 from orchestrator.remote_command import Command
+from orchestrator.subjects.splitbrain import saved_files
+from orchestrator.subjects.splitbrain.archive import Archive, SaveFailedError
+from orchestrator.subjects.splitbrain.archives_command import splitbrain
+from orchestrator.subjects.splitbrain.extents import Extents
+from orchestrator.subjects.splitbrain.manifest import DamagedArchiveError
+from orchestrator.subjects.splitbrain.report import how_to_get_files_back
+from orchestrator.subjects.splitbrain.restore_image import restore_victim_image
+from orchestrator.subjects.splitbrain.saved_files import SavedFiles, extract_one_file
+from orchestrator.subjects.splitbrain.volume_archives import VolumeArchives
 from orchestrator.transport import CommandNotSent, Outcome, TransportFailure
 from tests.recovery.victim_saver_support import Hears, place_of
 from tests.support.two_nodes import SURVIVOR, VICTIM, Here, Machines, dumped, two_nodes

@@ -5,9 +5,7 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from fixtures.situations import HERE, NAMES, load
-from orchestrator.abilities.recovery.assessment_json import assessment_as_json, identifiers_from_json
-from states.abilities.recovery.assessment import SplitBrainAssessment, assess_split_brain, build_consent
-from states.abilities.recovery.steps import SAVE
+from orchestrator.subjects.splitbrain.assessment_json import assessment_as_json, identifiers_from_json
 from states.model.consent import Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.generation_identifiers import Identifiers
@@ -16,6 +14,8 @@ from states.model.resource_on_node import join_volumes
 from states.model.step_kinds import Action
 from states.planning.expected_effects import facts_after_event, facts_after_step
 from states.planning.plan import PlanItem, build_plan
+from states.subjects.splitbrain.assessment import SplitBrainAssessment, assess_split_brain, build_consent
+from states.subjects.splitbrain.steps import SAVE
 
 ONE, OTHER = NAMES
 CASE = load(HERE / "split-brain-both-wrote")

@@ -7,18 +7,18 @@ from pathlib import Path
 import anyio
 from attrs import define, field
 
-from orchestrator.abilities.recovery.victim_saver import VictimSaver
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
 from orchestrator.config.sections import VolumeSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.progress_listener import SilentProgressListener
-from states.abilities.recovery.steps import SAVE
+from orchestrator.subjects.splitbrain.victim_saver import VictimSaver
 from states.model.consent import Consent
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.generation_identifiers import Identifiers
 from states.model.goal import Step
 from states.model.resource_on_node import ResourceOnNode, join_volumes
 from states.model.state_enums import Node
+from states.subjects.splitbrain.steps import SAVE
 from tests.support.two_nodes import GI, SURVIVOR, VICTIM, Here, Machines
 
 

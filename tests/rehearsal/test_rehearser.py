@@ -11,8 +11,8 @@ import pytest
 import trio.testing
 
 from fixtures.sim.on_nodes.stack import on_nodes_config
-from orchestrator.abilities.rehearsal import rehearser
-from orchestrator.abilities.rehearsal.record import parse_record
+from orchestrator.subjects.rehearsal import rehearser
+from orchestrator.subjects.rehearsal.record import parse_record
 from orchestrator.transport import CommandExited
 from states.health.assessment import Assessment
 from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, lost

@@ -8,8 +8,8 @@ from contextlib import closing
 
 import pytest
 
-from orchestrator.abilities.rehearsal.system_changes import SystemChanges
-from orchestrator.abilities.rehearsal.trials import LISTENERS, folders_down_to
+from orchestrator.subjects.rehearsal.system_changes import SystemChanges
+from orchestrator.subjects.rehearsal.trials import LISTENERS, folders_down_to
 
 SYSTEM = """
 mkdir -p etc/samba etc/systemd/system usr/sbin usr/lib/x86_64-linux-gnu/samba/vfs var/lib/samba var/log/samba run opt/shop

@@ -9,9 +9,9 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.on_nodes.stack import on_nodes_config
-from orchestrator.abilities.rehearsal.dependencies import BEGAN, DependencyComparer
-from orchestrator.abilities.rehearsal.node_calls import TrialRunner
-from orchestrator.abilities.rehearsal.trials import Trial
+from orchestrator.subjects.rehearsal.dependencies import BEGAN, DependencyComparer
+from orchestrator.subjects.rehearsal.node_calls import TrialRunner
+from orchestrator.subjects.rehearsal.trials import Trial
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
 

@@ -15,8 +15,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import orchestrator.run.journal
-from orchestrator.abilities.recovery.report import records_since_consent, unreported_recovery
-from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.run.journal import (
     KEEP_STEPS_SECONDS,
     Journal,
@@ -29,6 +27,8 @@ from orchestrator.run.journal import (
     records_newest_first,
     unfinished_steps,
 )
+from orchestrator.subjects.splitbrain.report import records_since_consent, unreported_recovery
+from orchestrator.subjects.verify.results import VerifyResultReader
 from orchestrator.supervisor.supervisor import (
     SUPERVISOR_SUFFIX,
     alarms_from_journal,

@@ -12,19 +12,19 @@ from attrs import evolve
 from prometheus_client.parser import text_string_to_metric_families
 
 from fixtures.sim.seeds import config_for
-from orchestrator.abilities.verify.results import VerifyResultReader
 from orchestrator.cli.status import format_last_verify
 from orchestrator.config import ClusterSection, Config, NodeSection
 from orchestrator.probes.all_probes import PROBES
 from orchestrator.probes.probe import Question
 from orchestrator.run.journal import Journal
+from orchestrator.subjects.verify.results import VerifyResultReader
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.metrics import MetricCollector, PublishedSnapshot, add_snapshot_samples
 from orchestrator.supervisor.listeners.prometheus_format import render_families
-from states.abilities.verify.record import KnownVerifies
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.state_enums import Direction
+from states.subjects.verify.record import KnownVerifies
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 

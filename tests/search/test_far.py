@@ -15,11 +15,11 @@ from fixtures.search.run import Search
 from fixtures.search.state import NODES, RESOURCE, Sent, World
 from fixtures.search.view import look, with_defaults
 from orchestrator.node import steps
-from states.abilities.recovery.steps import DISCARD
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Step
 from states.model.state_enums import ConnectionState, Direction
 from states.model.step_kinds import Action
+from states.subjects.splitbrain.steps import DISCARD
 
 NAMES = (
     "blank-up2-8.4",

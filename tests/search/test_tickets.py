@@ -19,7 +19,7 @@ from fixtures.search.tickets.replay import ENOUGH_STATES, cases_of, first_differ
 from fixtures.search.tickets.rules import design_of_product
 from fixtures.search.tickets.search import search, why_person
 from fixtures.search.tickets.stage import moved
-from orchestrator.layers.fencing.files import fence_script
+from orchestrator.subjects.fencing.files import fence_script
 
 
 @cache

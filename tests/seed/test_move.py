@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from orchestrator.cli import main
-from orchestrator.cli.migrate import show_migration
 from orchestrator.config import load
 from orchestrator.errors import RefusedError
+from orchestrator.subjects.rhcs.migrate_command import show_migration
 from tests.seed.seed_support import SEED, config, looked
 
 Capture = pytest.CaptureFixture[str]

@@ -11,8 +11,8 @@ from attrs import evolve
 from fixtures.local_transport import LocalTransport
 from fixtures.sim.layers.service.serving import service_config
 from fixtures.situations import ONE, OTHER
-from orchestrator.abilities.disks.probe import ask_disks
 from orchestrator.probes.probe import Question
+from orchestrator.subjects.smart.probe import ask_disks
 
 RECORDED = Path(__file__).parents[2] / "fixtures/captures/smartctl"
 ROOT = "/no-such-root"

@@ -26,11 +26,11 @@ from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.run.journal import Journal
 from orchestrator.supervisor.daemon import create_routine_listeners
 from orchestrator.text.node_records import RECORD_PATHS
-from states.abilities.backup.problems import BACKUP_FAILED, BACKUP_OLD
 from states.health.clocks import DOUBT_SECONDS, ClockRecord, NodeClock, find_clock_fault, next_clock_record
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem
 from states.model.state_enums import Node
+from states.subjects.backup.problems import BACKUP_FAILED, BACKUP_OLD
 
 LAYOUTS = {"one node serves": (service_config, ServiceStack), "both serve": (stack_config, SimStack)}
 YEAR, BOOTED = 365 * 86400, 1_700_000_000

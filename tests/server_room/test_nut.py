@@ -8,9 +8,9 @@ import anyio
 import pytest
 
 from fixtures.lab.system import wait_until
-from orchestrator.abilities.ups import nut
 from orchestrator.config.server_room import UpsAddress, UpsSection
-from states.abilities.ups.facts import Power, UpsReading
+from orchestrator.subjects.ups import nut
+from states.subjects.ups.facts import Power, UpsReading
 from tests.support.containers import started
 
 START = r"""
@@ -22,7 +22,7 @@ printf '[boss]\npassword = secret\nactions = fsd\nupsmon primary\n' >upsd.users
 """
 CLIENT = """
 import anyio, attrs, json, sys
-from orchestrator.abilities.ups.nut import read_ups
+from orchestrator.subjects.ups.nut import read_ups
 from orchestrator.config.server_room import UpsSection
 for name in sys.stdin:
     print(json.dumps(attrs.astuple(anyio.run(read_ups, UpsSection(name.strip()).address))), flush=True)

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from orchestrator.abilities.disks.smart import parse_smart
-from states.abilities.disks.facts import Disk, DiskHealth
-from states.abilities.disks.problems import disk_health, signs_of_failure
+from orchestrator.subjects.smart.smart import parse_smart
+from states.subjects.smart.facts import Disk, DiskHealth
+from states.subjects.smart.problems import disk_health, signs_of_failure
 from tests.server_room.servers_support import RECORDED, recorded
 
 GOOD, FAILING, UNKNOWN = DiskHealth

@@ -11,15 +11,15 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import service_config
 from fixtures.situations import HERE, load
-from orchestrator.abilities.ups import nut, probe, stop
 from orchestrator.config.server_room import UpsSection
 from orchestrator.errors import LeaseHeldError
 from orchestrator.probes.probe import Question
+from orchestrator.subjects.ups import nut, probe, stop
 from orchestrator.transport import CommandExited
-from states.abilities.ups.facts import Power, PowerStop, UpsReading
-from states.abilities.ups.problems import ON_BATTERY, UPS_UNREACHABLE, readiness_problems, ups_problems
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem
+from states.subjects.ups.facts import Power, PowerStop, UpsReading
+from states.subjects.ups.problems import ON_BATTERY, UPS_UNREACHABLE, readiness_problems, ups_problems
 
 FACTS = load(HERE / "there").facts
 MODELS = tomllib.loads((Path(__file__).parents[2] / "fixtures/captures/nut/models.toml").read_text())

@@ -13,12 +13,12 @@ from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.on_nodes.stack import on_nodes_config
 from fixtures.sim.supervising import NAME, Watchman
 from fixtures.sim.transport import SimTransport
-from orchestrator.abilities.ups import probe, stop
 from orchestrator.config.server_room import UpsSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
+from orchestrator.subjects.ups import probe, stop
 from orchestrator.supervisor.daemon import create_routine_listeners
-from states.abilities.ups.facts import UpsReading
+from states.subjects.ups.facts import UpsReading
 from tests.support import on_nodes_stories
 from tests.support.on_nodes_stories import until
 
@@ -53,7 +53,7 @@ class Room:
             mock.patch.object(probe, "read_ups", read_ups),
             mock.patch.object(stop, "Engine", told),
             mock.patch.object(probe, "JUST_BOOTED_SECONDS", 0),
-            mock.patch("states.abilities.ups.facts.SILENT_SECONDS", SILENT_SECONDS),
+            mock.patch("states.subjects.ups.facts.SILENT_SECONDS", SILENT_SECONDS),
         ):
             yield
 

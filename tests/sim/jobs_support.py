@@ -16,12 +16,12 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import ServiceStack, service_config, with_fencing
 from fixtures.sim.layers.stage import NAMES, play
 from fixtures.sim.supervising import Watchman
-from orchestrator.abilities.updates import apt
 from orchestrator.cli import common
 from orchestrator.errors import StepFailedError
 from orchestrator.run.job import JobSite, RunningJob
 from orchestrator.run.lease_holder import LeaseHolder
 from orchestrator.run.step_executor import StepExecutor
+from orchestrator.subjects.updates import apt
 from orchestrator.tasks import background_tasks
 from tests.sim.node_programs_support import ABILITIES, STORED, NodePrograms
 

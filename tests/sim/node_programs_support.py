@@ -12,27 +12,30 @@ from unittest import mock
 from attrs import evolve
 
 from fixtures.sim.layers.stage import NAMES
-from orchestrator.abilities.backup import get_back, start
-from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
-from orchestrator.abilities.ransomware import job as ransomware
-from orchestrator.abilities.snapshots import view
-from orchestrator.abilities.versions import convert, failed_pool, pair, restore, take
-from orchestrator.abilities.versions.paths import PathInMount
-from orchestrator.cli import backup_files, common, history, versions
+from orchestrator.cli import common
 from orchestrator.config import validate_versions
 from orchestrator.config.backup import BackupSection
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
-from orchestrator.file_server.flusher import samba_lines
-from orchestrator.file_server.samba import share_lines, vfs_modules
 from orchestrator.node_call import NodeShell, call_node, output_of
-from states.abilities.backup.record import BackupRecord, GoodBackup
-from states.abilities.backup.restore import StoredBackup
-from states.abilities.ransomware.incident import Client, Incident
-from states.abilities.versions.failed_pool import PoolOnDisk
-from states.abilities.versions.layout import BackingVolume
-from states.abilities.versions.problems import GuardReport, NamedPool
-from states.abilities.versions.room import PoolUse
+from orchestrator.subjects.backup import files_command as backup_files
+from orchestrator.subjects.backup import get_back, start
+from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups
+from orchestrator.subjects.flusher import samba_lines
+from orchestrator.subjects.history import command as history
+from orchestrator.subjects.ransomware import job as ransomware
+from orchestrator.subjects.samba import share_lines, vfs_modules
+from orchestrator.subjects.snapshots import view
+from orchestrator.subjects.versions import command as versions
+from orchestrator.subjects.versions import convert, failed_pool, pair, restore, take
+from orchestrator.subjects.versions.paths import PathInMount
+from states.subjects.backup.record import BackupRecord, GoodBackup
+from states.subjects.backup.restore import StoredBackup
+from states.subjects.ransomware.incident import Client, Incident
+from states.subjects.versions.failed_pool import PoolOnDisk
+from states.subjects.versions.layout import BackingVolume
+from states.subjects.versions.problems import GuardReport, NamedPool
+from states.subjects.versions.room import PoolUse
 
 GIB, OLD_VERSION, STORED = 1 << 30, 1_700_000_000, "2026-01-31T21:00:00Z"
 ABILITIES = {"versions": VersionsSection(), "backup": BackupSection("/mnt/backups", "a-password")}

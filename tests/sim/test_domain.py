@@ -8,7 +8,7 @@ from fixtures.sim.layers.service.serving import file_server_config
 from orchestrator.config.domain import DomainSection
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
-from orchestrator.file_server.domain.settings import membership_path
+from orchestrator.subjects.domain.settings import membership_path
 from orchestrator.text.node_records import RECORD_PATHS
 from tests.sim.service_support import ONE, OTHER, on, served
 

@@ -17,11 +17,11 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import service_config, with_fencing
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.shell import register_library
-from orchestrator.abilities.drill.job import DrillJob
-from orchestrator.abilities.drill.run import SCRIPT
-from orchestrator.cli import drill as command
-from orchestrator.cli.move import move
 from orchestrator.node.records import format_drill_record, parse_node_records
+from orchestrator.subjects.drill import command
+from orchestrator.subjects.drill.job import DrillJob
+from orchestrator.subjects.drill.run import SCRIPT
+from orchestrator.subjects.up_down.move_command import move
 from states.model.drill_record import DrillRecord, DrillResult
 from tests.installation.released_file_server_support import keys_that_have_gone
 from tests.sim.service_quorum_support import voted
@@ -173,7 +173,7 @@ def test_a_kernel_that_cannot_be_crashed_is_left_as_it_was(tmp_path):
 
 
 def test_it_fails_if_the_fence_agent_is_broken_and_says_what_to_type(tmp_path, monkeypatch):
-    monkeypatch.setattr("orchestrator.abilities.drill.run.TAKE_OVER_SECONDS", 30.0)
+    monkeypatch.setattr("orchestrator.subjects.drill.run.TAKE_OVER_SECONDS", 30.0)
 
     async def act(scene, watchman):
         owner = Owner(scene, tmp_path, None)

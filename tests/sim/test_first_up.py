@@ -13,7 +13,7 @@ from fixtures.obedient.terminal import Terminal
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.debian_boot import ctdb_may_start, enable_units, start_enabled_units
 from fixtures.sim.layers.stage import play, stack_config
-from orchestrator.file_server.ctdb import files as ctdb_files
+from orchestrator.subjects.ctdb import files as ctdb_files
 
 CONFIG = evolve(stack_config(), samba=evolve(stack_config().samba, clustering="ctdb"))
 MOST_MOMENTS = 90

@@ -5,13 +5,13 @@ from attrs import evolve
 
 from fixtures.sim.layers.stage import play
 from fixtures.sim.transport import SimTransport
-from orchestrator.file_server.flusher.files import FOLDER, UNIT_PATH
-from orchestrator.file_server.flusher.install import install_flushers
-from orchestrator.file_server.flusher.on_node.places import STATE_FILE
-from orchestrator.file_server.flusher.probe import PROBES
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.probe import Question
+from orchestrator.subjects.flusher.files import FOLDER, UNIT_PATH
+from orchestrator.subjects.flusher.install import install_flushers
+from orchestrator.subjects.flusher.on_node.places import STATE_FILE
+from orchestrator.subjects.flusher.probe import PROBES
 
 
 def remote_of(scene, **samba):

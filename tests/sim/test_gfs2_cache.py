@@ -9,15 +9,15 @@ from attrs import evolve
 from fixtures.obedient.terminal import Terminal
 from fixtures.sim.layers.stage import play
 from fixtures.sim.transport import SimTransport
-from orchestrator.abilities.gfs2_cache.install import PROGRAM_PATH, UNIT, install_cache_limit
-from orchestrator.abilities.gfs2_cache.probe import PROBES
-from orchestrator.abilities.updates import apt
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import call_node
 from orchestrator.probes.probe import Question
 from orchestrator.remote_command import CommandEffect
+from orchestrator.subjects.gfs2.cache_limit import PROGRAM_PATH, UNIT, install_cache_limit
+from orchestrator.subjects.gfs2.probe import PROBES
+from orchestrator.subjects.updates import apt
 from tests.sim.jobs_support import APT, on_pair
 
 

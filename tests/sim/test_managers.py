@@ -21,17 +21,17 @@ from fixtures.sim.transport import SimTransport
 from fixtures.sim.world import Tempo, World
 from fixtures.situations import HERE, NAMES, load
 from fixtures.situations.simulated import furnish, make
-from orchestrator.abilities.recovery.cancel_victim_choice import withdraw_victim
 from orchestrator.config import Config
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
-from states.abilities.recovery import table as split_brain_recovery
+from orchestrator.subjects.splitbrain.cancel_victim_choice import withdraw_victim
 from states.model.facts import OtherManagerFact
 from states.model.state_enums import Recovery, Role
 from states.rules.invariants import RULES
 from states.rules.other_cluster_managers import find_resource_manager
+from states.subjects.splitbrain import table as split_brain_recovery
 
 
 def one_serves() -> Config:

@@ -15,11 +15,11 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.stage import NAMES
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.transport import SimTransport
-from orchestrator.abilities.updates import apt, nightly
-from orchestrator.abilities.updates.hold_back import SINCE_FILE, WAITING_FILE
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
+from orchestrator.subjects.updates import apt, nightly
+from orchestrator.subjects.updates.hold_back import SINCE_FILE, WAITING_FILE
 from orchestrator.supervisor.daemon import create_routine_listeners
 from tests.sim.jobs_support import both_layouts, on_pair
 from tests.support import on_nodes_stories as stories

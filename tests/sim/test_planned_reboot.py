@@ -10,7 +10,7 @@ from fixtures.sim.seeds import NAMES
 from orchestrator.remote_command import Command
 from orchestrator.run.journal import read_records
 from orchestrator.supervisor.reboot_notes import NOTE
-from states.abilities.repair.plan import PlannedRepair
+from states.planning.repair.plan import PlannedRepair
 from tests.sim.long_copy_support import during_first_copy, is_copying, watched
 from tests.sim.service_tickets_support import shots, ticketed, until, until_whole
 

@@ -5,7 +5,7 @@ from unittest import mock
 
 from attrs import evolve
 
-from orchestrator.abilities.versions import probe
+from orchestrator.subjects.versions import probe
 from tests.sim.jobs_support import both_layouts, on_pair_with_programs, with_failed_pool
 from tests.sim.node_programs_support import NAMES, OLD_VERSION
 

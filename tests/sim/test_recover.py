@@ -11,10 +11,10 @@ from attrs import evolve
 from fixtures.search.crash import Ran, play
 from fixtures.situations import HERE, load
 from fixtures.situations.simulated import make
-from states.abilities.recovery import rules as recovery_rules
-from states.abilities.recovery import table as split_brain_recovery
 from states.rules import invariants
 from states.rules.invariants import RULES
+from states.subjects.splitbrain import rules as recovery_rules
+from states.subjects.splitbrain import table as split_brain_recovery
 from tests.sim.recover_support import MUTANTS
 
 WHOLE = ("Primary UpToDate Connected",) * 2

@@ -14,7 +14,6 @@ from fixtures.sim.runs import Said
 from fixtures.sim.scratch import scratch
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
-from orchestrator.abilities.recovery.power_cycle import VictimPowerCycler, recovery_with_hung_victim
 from orchestrator.config import Config
 from orchestrator.config.stack_sections import FenceSection
 from orchestrator.errors import OrchestrateError, RefusedError
@@ -22,12 +21,13 @@ from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal, read_records
 from orchestrator.run.progress_listener import SilentProgressListener
-from states.abilities.recovery.assessment import VictimOption, assess_split_brain, build_consent
-from states.abilities.recovery.rules import hung_layer_names
+from orchestrator.subjects.splitbrain.power_cycle import VictimPowerCycler, recovery_with_hung_victim
 from states.model.consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.state_enums import Direction
+from states.subjects.splitbrain.assessment import VictimOption, assess_split_brain, build_consent
+from states.subjects.splitbrain.rules import hung_layer_names
 
 SURVIVOR, VICTIM = NAMES
 

@@ -31,11 +31,11 @@ from fixtures.sim.routine_work import (
 from fixtures.sim.runs import KILLED, Life, Moment, Said
 from orchestrator.config.service_move_goal import goals_to_restart_node
 from orchestrator.drbd.files import render_resource_file
-from states.abilities.drift.problems import drift_problems
-from states.abilities.upgrade.plan import next_node_to_upgrade
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Direction
 from states.planning.plan import build_plan
+from states.subjects.drift.problems import drift_problems
+from states.subjects.upgrade.plan import next_node_to_upgrade
 from tests.sim.routine_work_support import ONE, OTHER, V9, V84, judged, on_a_service, refused
 from tests.sim.service_support import client
 from tests.sim.stack_grow_support import sizes

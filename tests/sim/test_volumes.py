@@ -20,12 +20,12 @@ from fixtures.sim.seeds import run_seed, with_two_volumes
 from fixtures.sim.supervising import Watchman
 from fixtures.sim.world import World
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection, VolumeSection
-from states.abilities.recovery.assessment import build_consent
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.goal import RunLedger
 from states.model.per_volume_facts import facts_per_volume
 from states.model.state_enums import Direction, DiskState, Resource
+from states.subjects.splitbrain.assessment import build_consent
 
 N1, N2 = "linux-nas01", "linux-nas02"
 V84, V9 = DrbdGeneration.V84, DrbdGeneration.V9

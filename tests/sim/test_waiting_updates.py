@@ -10,9 +10,9 @@ from fixtures.sim.layers.service.serving import service_config
 from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.seeds import NAMES, config_for
 from fixtures.sim.transport import SimTransport
-from orchestrator.abilities.updates.hold_back import WAITING_FILE, daemons_of, hold_back_updates
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.subjects.updates.hold_back import WAITING_FILE, daemons_of, hold_back_updates
 
 SETTINGS = "/etc/apt/apt.conf.d/52orchestrate", "/etc/needrestart/conf.d/orchestrate.conf", WAITING_FILE
 

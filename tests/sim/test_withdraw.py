@@ -17,11 +17,11 @@ from fixtures.sim.truth import Truth
 from fixtures.sim.world import Tempo, World
 from fixtures.situations import HERE, load
 from fixtures.situations.simulated import furnish, make
-from orchestrator.abilities.recovery.cancel_victim_choice import withdraw_victim
 from orchestrator.errors import RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
+from orchestrator.subjects.splitbrain.cancel_victim_choice import withdraw_victim
 
 
 def taken_back(name: str, folder: Path, *, run_first: bool) -> tuple[list[tuple[str, ...]], list[Said], Oracles]:

@@ -30,7 +30,7 @@ pause() {
 def drops(folder, situation):
     """Whose caches are emptied in three turns."""
     turns = "write_slabs; : >done; for turn in 1 2 3; do rests_until=0 room_due=0; measure; keep_limit; free_reservations; done"
-    script = "\n".join((read_scripts("abilities/gfs2_cache/on_node.sh"), STAND_INS, situation, turns))
+    script = "\n".join((read_scripts("subjects/gfs2/cache_limit.sh"), STAND_INS, situation, turns))
     assert not subprocess.run(["bash", "-c", script], cwd=folder, capture_output=True, timeout=100).stderr
     return (folder / "done").read_text().split()
 

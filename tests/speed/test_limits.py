@@ -5,10 +5,10 @@ import subprocess
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.speed import parse
-from orchestrator.abilities.speed.measure import SCRIPT
-from states.abilities.speed.expectation import describe_slow_disks
-from states.abilities.speed.limits import (
+from orchestrator.subjects.speed import parse
+from orchestrator.subjects.speed.measure import SCRIPT
+from states.subjects.speed.expectation import describe_slow_disks
+from states.subjects.speed.limits import (
     FASTER_DISKS,
     MEND_LINK,
     NAMES_LATER,

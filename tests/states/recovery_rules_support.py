@@ -7,14 +7,14 @@ from typing import Any
 from attrs import evolve
 
 from fixtures.situations import NAMES, WANTED, pair
-from states.abilities.recovery import steps as recovery_steps
-from states.abilities.recovery.steps import SAVE
 from states.model.consent import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, LayerFact
 from states.model.generation_identifiers import Identifiers, MetadataFlag
 from states.model.goal import Goal, RunLedger, Step
 from states.model.state_enums import Direction, DiskState, Layer, Role
 from states.rules.rule_context_and_violation import RuleContext
+from states.subjects.splitbrain import steps as recovery_steps
+from states.subjects.splitbrain.steps import SAVE
 
 ONE, OTHER = NAMES
 GOOD = frozenset({MetadataFlag.CONSISTENT, MetadataFlag.WAS_UP_TO_DATE})

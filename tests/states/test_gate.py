@@ -7,8 +7,6 @@ from attrs import evolve
 from transitions.core import Condition
 
 from fixtures.situations import NAMES, situations
-from states.abilities.symptoms.failed_step import StepFailed
-from states.arbiters.steps import FENCE_PEER
 from states.machines import degraded
 from states.machines.all_tables import MACHINE_OF_ROW
 from states.model.goal import ReadySteps, RunLedger, RunState, Step, Waiting
@@ -18,6 +16,8 @@ from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.plan import build_plan
 from states.planning.step_safety_gate import admit_steps, refuse_if_rule_violated
+from states.subjects.fencing.steps import FENCE_PEER
+from states.subjects.symptoms.failed_step import StepFailed
 
 CASES = {each.name: each for each in situations()}
 

@@ -7,7 +7,8 @@ import random
 import pytest
 from attrs import evolve
 
-from states.abilities.history.incident_words import (
+from states.health.data_safety import CopiesState
+from states.subjects.history.incident_words import (
     MAX_EVENTS,
     describe_cause,
     format_availability,
@@ -16,9 +17,9 @@ from states.abilities.history.incident_words import (
     summarize_history,
     summarize_incident,
 )
-from states.abilities.history.incidents import IncidentKind, history_from_records
-from states.abilities.history.periods import Service, start_of_open_outage
-from states.abilities.history.records import (
+from states.subjects.history.incidents import IncidentKind, history_from_records
+from states.subjects.history.periods import Service, start_of_open_outage
+from states.subjects.history.records import (
     MAX_TEXT_CHARACTERS,
     WRITES_WAITED,
     Condition,
@@ -30,7 +31,6 @@ from states.abilities.history.records import (
     record_from_json,
     record_to_json,
 )
-from states.health.data_safety import CopiesState
 from tests.states.incidents_support import ALONE, LOST, MOVED, STOPPED, WELL, watch
 
 NOW = 10_000.0

@@ -11,12 +11,6 @@ from attrs import evolve
 from fixtures.rules import step_violation
 from fixtures.situations import HEALTHY, NAMES, SAME, WANTED, pair
 from fixtures.situations.stacked import read_stack, with_stack
-from states.abilities.growth import rules as size_rules
-from states.abilities.recovery.steps import DISCARD
-from states.abilities.upgrade import rules as upgrade_rules
-from states.arbiters import ticket_rules
-from states.arbiters.steps import FENCE_PEER
-from states.arbiters.witness import rules as witness_rules
 from states.model.consent import NOTHING_CHANGED, Consent
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact
 from states.model.generation_identifiers import Identifiers, MetadataFlag
@@ -39,6 +33,12 @@ from states.planning.plan import build_plan
 from states.rules import invariants, jobs
 from states.rules.invariants import RULES
 from states.rules.rule_context_and_violation import RuleContext
+from states.subjects.fencing import ticket_rules
+from states.subjects.fencing.steps import FENCE_PEER
+from states.subjects.growth import rules as size_rules
+from states.subjects.splitbrain.steps import DISCARD
+from states.subjects.upgrade import rules as upgrade_rules
+from states.subjects.witness import rules as witness_rules
 from tests.states.invariants_support import (
     ALONE,
     ATTACHED,

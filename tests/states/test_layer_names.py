@@ -7,7 +7,6 @@ import re
 import pytest
 
 from fixtures.situations import situations
-from states.abilities.history.recorded_step import read_step_key
 from states.health.assessment import Assessment
 from states.model.layer_names import (
     NAMES_OF_WHAT_RUNS,
@@ -20,6 +19,7 @@ from states.model.layer_names import (
 from states.model.problem import LayerOnNode
 from states.model.profiles import PROFILES
 from states.model.state_enums import Direction, Layer
+from states.subjects.history.recorded_step import read_step_key
 
 OWN_WORDS = re.compile(r"\b(ticket|round|sealed|formatted|sides?|claim|layers?)\b")
 

@@ -8,7 +8,7 @@ from attrs import evolve
 from fixtures.situations import NAMES
 from orchestrator.drbd.stalled_resync import is_resync_stalled, parse_resync_rate
 from orchestrator.render.progress_screen import ProgressScreen
-from states.health.machine_health import healthy_resources_and_layers
+from states.machines.machine_health import healthy_resources_and_layers
 from states.model.goal import RunLedger, RunState, Waiting
 from states.model.resource_on_node import join_volumes
 from states.model.resync_estimate import format_time_left

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import RepairPolicies
 from states.health.assessment import Assessment
 from states.model.goal import RunLedger
 from states.model.job import Job, JobKind, JobRecord
 from states.model.state_enums import Direction, Layer
 from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
+from states.planning.repair.limits import RepairHistory
+from states.planning.repair.plan import RepairPolicies
 from states.planning.version_hand_over import hand_over_goals, without_conflicting_layers
 from states.rules.mixed_versions import refuse_unequal_installations
 from states.watch.alarm_timing import AlarmTimer, Moment

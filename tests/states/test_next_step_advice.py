@@ -14,7 +14,6 @@ from fixtures.situations import HERE, ONE, OTHER, load, situations
 from orchestrator.advice_output import COMMANDS_WITH_CONFIG, add_config_flag_to_commands, advice_to_json
 from orchestrator.cli import COMMANDS, main, status
 from orchestrator.render import print_status_and_next_step
-from states.abilities.verify.rules import VerifyResult
 from states.health.serving_summary import ServingState, summarize_serving
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.remedy import (
@@ -30,6 +29,7 @@ from states.model.remedy import (
 from states.model.state_enums import ConnectionState, Direction, Node, Role
 from states.model.supervisor_status import SupervisorIdentity
 from states.planning.next_step_advice import next_step
+from states.subjects.verify.rules import VerifyResult
 from tests.support.stack_cluster import FENCED, PLAIN, SERVICE, facts_of, loaded
 
 NOBODY = """

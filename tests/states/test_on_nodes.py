@@ -8,10 +8,6 @@ from attrs import evolve
 
 from fixtures.rules import row_named
 from fixtures.situations import NAMES
-from states.abilities.installation.facts import Installation, Installed
-from states.abilities.installation.leadership import is_lead_free, leader_to_replace, supervisor_status_of_nodes
-from states.abilities.repair.plan import FLAPPING, RepairPolicies
-from states.arbiters.by_hand import BY_HAND
 from states.health.self_repair import WAIT_FOR_REPAIR, self_repair_seen
 from states.health.what_if import Forecaster
 from states.machines import resource
@@ -23,7 +19,11 @@ from states.model.state_enums import ConnectionState, DiskState, Layer, Metadata
 from states.model.supervisor_status import SupervisorIdentity
 from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
+from states.planning.repair.plan import FLAPPING, RepairPolicies
 from states.rules.invariants import find_step_violation
+from states.subjects.fencing.by_hand import BY_HAND
+from states.subjects.installation.facts import Installation, Installed
+from states.subjects.installation.leadership import is_lead_free, leader_to_replace, supervisor_status_of_nodes
 from states.watch.look_ahead import outdates_look, standby_after_loss
 from states.watch.supervisor_decision import REPAIR_FAILED
 from tests.states.on_nodes_support import (

@@ -13,13 +13,13 @@ from orchestrator.render.plugin_line import cluster_plugin_line
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot
 from orchestrator.web.cluster_json import cluster_page_sections
-from states.abilities.history.records import Served
-from states.abilities.repair.plan import RepairPolicies
 from states.health.assessment import Assessment
 from states.health.problem_kinds import NOT_SERVED
 from states.health.what_if import Forecaster
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Role
+from states.planning.repair.plan import RepairPolicies
+from states.subjects.history.records import Served
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.dns_node_choice import LoadLimits, choose_nodes_to_publish

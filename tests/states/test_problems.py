@@ -8,9 +8,6 @@ from attrs import evolve
 
 from fixtures.situations import HERE, ONE, OTHER, load, situations
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
-from states.abilities.history.recorded_step import read_step_key
-from states.abilities.repair.plan import RepairPolicies, SupervisorDecision
-from states.arbiters.witness.arbiter import WITNESS
 from states.health.assessment import Assessment
 from states.health.problem_kinds import (
     DEGRADED,
@@ -27,6 +24,9 @@ from states.model.goal import ReadySteps
 from states.model.problem import ClientsOf, LayerOnNode, Problem
 from states.model.state_enums import Direction
 from states.planning.decide import decide
+from states.planning.repair.plan import RepairPolicies, SupervisorDecision
+from states.subjects.history.recorded_step import read_step_key
+from states.subjects.witness.arbiter import WITNESS
 from states.watch.alarm_timing import OUTAGE_SECONDS, RECONNECT_SECONDS, AlarmTimer, Moment
 from states.watch.planned_reboot import SETTLE_SECONDS
 

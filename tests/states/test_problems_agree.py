@@ -18,8 +18,6 @@ from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot
 from orchestrator.supervisor.supervisor import snapshot_with_alarms
 from orchestrator.web.cluster_json import cluster_page_sections
-from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import RepairPolicies
 from states.health.assessment import Assessment
 from states.health.cluster_findings import collect_findings, exit_code_for_findings, has_no_data_yet
 from states.health.next_kernel import NextKernel, next_kernel_finding
@@ -30,6 +28,8 @@ from states.model.goal import RunLedger
 from states.model.problem import Severity
 from states.model.state_enums import Layer, Role
 from states.planning.next_step_advice import next_step
+from states.planning.repair.limits import RepairHistory
+from states.planning.repair.plan import RepairPolicies
 from states.watch.alarm_timing import MAX_ALARM_HOLD_SECONDS, AlarmTimer, Moment
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus

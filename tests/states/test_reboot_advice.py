@@ -4,7 +4,7 @@ import anyio
 import pytest
 
 from orchestrator.cli.status import status_to_json
-from orchestrator.file_server.shares.trial import find_refusing_shares
+from orchestrator.subjects.shares.trial import find_refusing_shares
 from states.model.facts import LayerFact
 from states.model.remedy import ManualTaskKind
 from states.model.state_enums import DiskState, Layer, ReplicationState

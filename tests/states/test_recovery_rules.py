@@ -9,9 +9,6 @@ from hypothesis import strategies as st
 
 from fixtures.rules import step_violation
 from fixtures.situations import NAMES, WANTED
-from states.abilities.recovery import steps as recovery_steps
-from states.abilities.recovery.assessment import assess_split_brain
-from states.abilities.recovery.steps import POWER_CYCLE, RECORD_ARCHIVE, RECORD_CONSENT, SAVE
 from states.machines.all_tables import STEP_KINDS
 from states.model.consent import NOTHING_CHANGED, Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, OperationClaimFact
@@ -23,6 +20,9 @@ from states.model.step_kinds import Action
 from states.rules import invariants
 from states.rules.invariants import RULES
 from states.rules.rule_context_and_violation import RuleContext, RuleViolation
+from states.subjects.splitbrain import steps as recovery_steps
+from states.subjects.splitbrain.assessment import assess_split_brain
+from states.subjects.splitbrain.steps import POWER_CYCLE, RECORD_ARCHIVE, RECORD_CONSENT, SAVE
 from tests.states.recovery_rules_support import (
     AGREED,
     DISCARD,
@@ -300,8 +300,8 @@ def test_a_consent_holds_for_what_was_shown_and_a_demotion(one: Identifiers, oth
 
 
 def test_a_claim_of_another_recovery_does_not_count_as_armed() -> None:
-    from states.abilities.recovery.table import current_recovery_stage, recovery_case_for
     from states.model.state_enums import Recovery
+    from states.subjects.splitbrain.table import current_recovery_stage, recovery_case_for
 
     for token, expected in (
         (consent().identifiers_token, Recovery.DISCARDING),

@@ -1,11 +1,11 @@
 """What the owner of a file server reads in place of the steps."""
 
-from states.abilities.growth.steps import WIPE
-from states.arbiters.steps import FENCE_PEER
 from states.model.goal import Step
 from states.model.profiles import PROFILES
 from states.model.step_kinds import Action
 from states.planning.stages import stage_of
+from states.subjects.fencing.steps import FENCE_PEER
+from states.subjects.growth.steps import WIPE
 
 
 def test_every_layer_has_a_stage_unless_it_changes_a_size():

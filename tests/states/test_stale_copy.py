@@ -8,10 +8,10 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import WANTED
-from orchestrator.abilities.up_down.introduction import Introduction
 from orchestrator.drbd.connection_log import parse_connection_log
 from orchestrator.errors import RefusedError
 from orchestrator.run.run_outcome import RunOutcome
+from orchestrator.subjects.up_down.introduction import Introduction
 from states.health.cluster_findings import collect_findings
 from states.model.copy_age import last_primary_nodes
 from states.model.generation_identifiers import MetadataFlag
@@ -130,9 +130,9 @@ def test_only_a_person_takes_the_risk(tmp_path, monkeypatch, capsys, stdin, flag
         return RunOutcome(GoalReached(), BOOTED, 1)
 
     monkeypatch.setattr("sys.stdin", stdin)
-    monkeypatch.setattr("orchestrator.abilities.up_down.up.run_to_goal", go)
-    monkeypatch.setattr("orchestrator.cli.up_down._choose_introduction", lambda *_: Introduction({}))
-    monkeypatch.setattr("orchestrator.cli.up_down.print_run_outcome", lambda *_, **__: None)
+    monkeypatch.setattr("orchestrator.subjects.up_down.up.run_to_goal", go)
+    monkeypatch.setattr("orchestrator.subjects.up_down.command._choose_introduction", lambda *_: Introduction({}))
+    monkeypatch.setattr("orchestrator.subjects.up_down.command.print_run_outcome", lambda *_, **__: None)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     (tmp_path / "cluster.toml").write_text(UNREACHABLE)
     assert (typed(tmp_path / "cluster.toml", "up", "--degraded", *flags) == 0) == ends_well

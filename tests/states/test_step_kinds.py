@@ -7,13 +7,13 @@ import pytest
 
 import states
 from orchestrator.node.steps import CALLS
-from states.abilities.growth.steps import ENLARGE_DISK, TABLE, WIPE, Disk, NewSize, Size
-from states.abilities.recovery.steps import SAVE
 from states.machines.all_tables import JOBS, MACHINE_OF_ROW, MACHINES, STEP_KINDS
 from states.model.goal import Step
 from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
 from states.rules.invariants import RULES
+from states.subjects.growth.steps import ENLARGE_DISK, TABLE, WIPE, Disk, NewSize, Size
+from states.subjects.splitbrain.steps import SAVE
 
 
 def test_every_kind_has_a_row_and_a_name_of_its_own():

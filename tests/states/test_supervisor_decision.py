@@ -11,8 +11,6 @@ from attrs import evolve
 
 from fixtures.situations import NAMES, situations
 from orchestrator.supervisor.supervisor import unreachable_nodes_to_skip
-from states.abilities.repair.limits import RETRY_PAUSES_SECONDS, RepairHistory
-from states.abilities.repair.plan import RepairPolicies, SupervisorDecision
 from states.model.consent import NOTHING_CHANGED
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger
@@ -20,6 +18,8 @@ from states.model.problem import Severity
 from states.model.profiles import PlacedLayer, layer_spec_by_name
 from states.model.state_enums import Direction, Layer, Node, Role
 from states.planning.decide import decide
+from states.planning.repair.limits import RETRY_PAUSES_SECONDS, RepairHistory
+from states.planning.repair.plan import RepairPolicies, SupervisorDecision
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.supervisor_decision import decide_alarms_and_repair
 from tests.support.stack_cluster import FENCED, facts_of, loaded, with_layer

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from states.abilities.repair.plan import OBSERVE, RepairPolicies
 from states.health.take_over_readiness import TakeOver, take_over_readiness
 from states.model.state_enums import DiskState, Layer
+from states.planning.repair.plan import OBSERVE, RepairPolicies
 from tests.states.take_over_readiness_support import FENCED_SERVICE, service_on_one
 from tests.support.stack_cluster import (
     FENCED,

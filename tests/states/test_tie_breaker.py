@@ -14,7 +14,6 @@ from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.lost_bitmap import kib_lost_from_bitmap
 from orchestrator.render import print_status_and_next_step
-from states.arbiters.quorum.steps import TIE, UNTIE
 from states.diagnosis import diagnose
 from states.machines.resource import classify_pair, worst_pair
 from states.model.connection_log import ConnectionLog
@@ -24,6 +23,7 @@ from states.model.goal import GoalReached, ReadySteps, RefusalKind, Refused, Run
 from states.model.state_enums import ConnectionState, Direction, Node, Resource
 from states.model.step_kinds import Action
 from states.planning.plan import build_plan
+from states.subjects.quorum.steps import TIE, UNTIE
 from tests.states.tie_breaker_support import NAMES, ONE, OTHER, THIRD, config, says, seen, steps
 
 __all__ = ["config"]  # fixtures

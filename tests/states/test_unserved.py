@@ -8,8 +8,7 @@ import pytest
 from attrs import evolve
 
 from orchestrator.cli.status import status_to_json
-from orchestrator.layers.service.health_checks import checked_addresses
-from states.abilities.repair.plan import RepairPolicies
+from orchestrator.subjects.service.health_checks import checked_addresses
 from states.health.unserved import (
     address_on_no_node_problem,
     facts_with_probed_outages,
@@ -28,6 +27,7 @@ from states.model.service_checks import (
     facts_with_failed_checks,
 )
 from states.model.state_enums import Layer, Node
+from states.planning.repair.plan import RepairPolicies
 from tests.layers.ctdb.pair_support import with_ctdb
 from tests.support.stack_cluster import ONE, OTHER, facts_of, goal_of, loaded, with_layer
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from states.abilities.symptoms.problems import ALARM_KINDS
+from states.subjects.symptoms.problems import ALARM_KINDS
 
 ROOT = Path(__file__).parents[2]
 ONLY_FOR_CHECK = re.compile(

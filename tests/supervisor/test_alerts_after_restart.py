@@ -5,8 +5,8 @@ from unittest.mock import Mock
 from attrs import evolve
 
 from orchestrator.supervisor.listeners.alerts import alarms_as_last_told, load_alert_state, save_alert_state
-from states.abilities.versions.problems import THIN_POOL_FULL
 from states.model.problem import Problem, Severity
+from states.subjects.versions.problems import THIN_POOL_FULL
 from states.watch.alert_schedule import ActiveAlarm, update_alarms_and_alerts
 
 BEGAN = Problem(THIN_POOL_FULL, "nas01", "the pool is nearly full")

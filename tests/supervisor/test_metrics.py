@@ -12,13 +12,13 @@ import pytest
 from attrs import evolve
 from prometheus_client.parser import text_string_to_metric_families
 
-from orchestrator.abilities.disks.figures import disk_figures
+from orchestrator.subjects.smart.figures import disk_figures
 from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, MetricsListener, SnapshotBoard
-from states.abilities.disks.facts import Array, Disk, NodeDisks, Smart
-from states.abilities.verify.rules import VerifyResult
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Role
+from states.subjects.smart.facts import Array, Disk, NodeDisks, Smart
+from states.subjects.verify.rules import VerifyResult
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad, StateMachineStatus
 from states.watch.resync_progress import ResyncProgress
 from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot

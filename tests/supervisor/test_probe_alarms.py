@@ -13,13 +13,13 @@ from orchestrator.probes import all_probes, viewer
 from orchestrator.probes.all_probes import PROBES
 from orchestrator.probes.probe import Answer, Question
 from orchestrator.probes.probe_alarms import ProbeAlarms
-from states.abilities.symptoms.problems import DIGEST_FAILED, STEP_FAILED
 from states.health.next_kernel import NEXT_KERNEL
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
 from states.model.facts import NodeFacts
 from states.model.problem import Problem, Severity
 from states.model.remedy import Advice
 from states.model.state_enums import Node
+from states.subjects.symptoms.problems import DIGEST_FAILED, STEP_FAILED
 from states.watch.alarm_timing import LastingProblems
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.resync_limit import LimitKind, ResyncLimit

@@ -12,22 +12,22 @@ from attrs import evolve
 from fixtures.sim.clock import on_virtual_clock
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.situations import HERE, ONE, OTHER, load
-from orchestrator.abilities.symptoms import read
-from orchestrator.abilities.symptoms.waiting_writes import find_waiting_writes
 from orchestrator.cli import check, impatient_look, status, status_plugin, watch
 from orchestrator.cli.overview import Overview, row_from_facts
 from orchestrator.config.share import ShareSection
-from orchestrator.file_server.shares import trial as share_trial
 from orchestrator.probes import all_probes, probe_alarms, viewer
 from orchestrator.probes.probe import Answer, Question
 from orchestrator.render import print_findings
+from orchestrator.subjects.shares import trial as share_trial
+from orchestrator.subjects.symptoms import read
+from orchestrator.subjects.symptoms.waiting_writes import find_waiting_writes
 from orchestrator.transport import CommandExited
-from states.abilities.symptoms.problems import FILE_SYSTEM_ERRORS, PACKETS_LOST
 from states.health.cluster_findings import exit_code_for_findings
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
 from states.health.unserved import WRITES_WAIT
 from states.model.problem import Problem, SideOf
 from states.model.state_enums import Role
+from states.subjects.symptoms.problems import FILE_SYSTEM_ERRORS, PACKETS_LOST
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.support.stack_cluster import facts_of, loaded
 

@@ -10,25 +10,25 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.situations import HERE, ONE, OTHER, load
-from orchestrator.abilities.backup.nodes import BackupNodes, KnownBackups
-from orchestrator.abilities.versions import probe as versions_probe
-from orchestrator.abilities.versions.reports import NodeAnswer
 from orchestrator.config.share import ShareSection
 from orchestrator.config.versions import VersionsSection
-from orchestrator.file_server.shares import trial
 from orchestrator.probes import all_probes
 from orchestrator.probes.probe import Question
+from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups
+from orchestrator.subjects.shares import trial
+from orchestrator.subjects.versions import probe as versions_probe
+from orchestrator.subjects.versions.reports import NodeAnswer
 from orchestrator.transport import CommandExited
-from states.abilities.backup.problems import RESTORE_UNFINISHED, SUBJECT
-from states.abilities.backup.record import BackupRecord
-from states.abilities.symptoms.problems import FILE_SYSTEM_ERRORS
-from states.abilities.versions.problems import NO_NEW_VERSIONS, THIN_POOL_FULL, VERSIONS_LOST, GuardReport
-from states.file_server.users.problems import ACCOUNT_CONFLICT, ACCOUNTS_UNTRUSTED, AccountDifferences
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
 from states.health.unserved import WRITES_WAIT, facts_with_probed_outages, refusing_share_problem
 from states.model.facts import NodeFacts
 from states.model.problem import Problem, Severity, SideOf
 from states.model.state_enums import Node
+from states.subjects.backup.problems import RESTORE_UNFINISHED, SUBJECT
+from states.subjects.backup.record import BackupRecord
+from states.subjects.symptoms.problems import FILE_SYSTEM_ERRORS
+from states.subjects.users.problems import ACCOUNT_CONFLICT, ACCOUNTS_UNTRUSTED, AccountDifferences
+from states.subjects.versions.problems import NO_NEW_VERSIONS, THIN_POOL_FULL, VERSIONS_LOST, GuardReport
 from states.watch.alarm_timing import LastingProblems
 
 CONFIG = file_server_config(team=ShareSection())

@@ -4,8 +4,8 @@ import time
 from types import SimpleNamespace
 from unittest.mock import Mock
 
-from orchestrator.abilities.up_down.invocation import Invocation
 from orchestrator.run.job import JobSite, RunningJob
+from orchestrator.subjects.up_down.invocation import Invocation
 from states.model.job import Job, JobKind
 
 HOLDER = "machine:1:1"

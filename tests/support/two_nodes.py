@@ -14,13 +14,13 @@ import anyio
 from attrs import evolve, frozen
 
 from fixtures.local_transport import LocalBytes, LocalTransport
-from orchestrator.abilities.recovery.extents import Extents
-from orchestrator.abilities.recovery.manifest import Manifest
-from orchestrator.abilities.recovery.save_blocks import SaveRequest, save_victim_blocks
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command
 from orchestrator.run.progress_listener import SilentProgressListener
+from orchestrator.subjects.splitbrain.extents import Extents
+from orchestrator.subjects.splitbrain.manifest import Manifest
+from orchestrator.subjects.splitbrain.save_blocks import SaveRequest, save_victim_blocks
 from orchestrator.transport import Outcome
 from tests.recovery.archive_support import Split, split
 from tests.recovery.extents_support import printed

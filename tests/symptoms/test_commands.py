@@ -10,10 +10,10 @@ from fixtures.obedient.terminal import Terminal
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import UNITS, ServiceStack, file_server_config, service_config
 from fixtures.sim.layers.stage import play
-from orchestrator.abilities.symptoms.waiting_writes import waits_for_own_disk
 from orchestrator.config.share import ShareSection
-from orchestrator.file_server.shares import trial
 from orchestrator.layers.own_files import OUR_SHARES
+from orchestrator.subjects.shares import trial
+from orchestrator.subjects.symptoms.waiting_writes import waits_for_own_disk
 from orchestrator.transport import CommandExited
 
 BROKE = "drbd r0: peer( Primary -> Unknown ) conn( Connected -> ProtocolError ) pdsk( UpToDate -> DUnknown )"
@@ -239,7 +239,7 @@ def test_up_status_and_move_tell_of_a_share_that_refuses(on_pair, monkeypatch):
         assert up["advice"]["task"]["node"] == serving
 
     monkeypatch.setattr(
-        import_module("orchestrator.cli.move"), "protocols_of", lambda _: ()
+        import_module("orchestrator.subjects.up_down.move_command"), "protocols_of", lambda _: ()
     )  # the simulator lists no open files
     monkeypatch.setattr(trial, "call_node", call_node)
     on_pair(act, file_server_config())

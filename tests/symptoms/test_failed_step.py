@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from orchestrator.abilities.symptoms.failed_step import RECORDED_CHARACTERS, shorten_for_record
+from orchestrator.subjects.symptoms.failed_step import RECORDED_CHARACTERS, shorten_for_record
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.usual_errors import way_on
 

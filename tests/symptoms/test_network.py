@@ -13,11 +13,11 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.layers.service.serving import service_config
-from orchestrator.abilities.symptoms.addresses import find_other_owner
-from orchestrator.abilities.symptoms.read import read_node_symptoms
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.subjects.symptoms.addresses import find_other_owner
+from orchestrator.subjects.symptoms.read import read_node_symptoms
 from orchestrator.transport import CommandExited
-from states.abilities.symptoms.problems import STUCK_RESENDS
+from states.subjects.symptoms.problems import STUCK_RESENDS
 from tests.layers.service.scripts_support import run
 
 pytestmark = pytest.mark.skipif(

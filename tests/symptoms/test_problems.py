@@ -3,12 +3,12 @@
 import pytest
 
 from fixtures.situations import HERE, ONE, OTHER, load
-from states.abilities.symptoms.facts import NodeSymptoms, ReplicationPath, WaitingWrites
-from states.abilities.symptoms.problems import STEP_FAILED, next_step_with_symptoms, symptom_problems
-from states.abilities.versions.problems import NamedPool, pool_problem
-from states.abilities.versions.room import PoolUse
 from states.model.problem import Problem
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
+from states.subjects.symptoms.facts import NodeSymptoms, ReplicationPath, WaitingWrites
+from states.subjects.symptoms.problems import STEP_FAILED, next_step_with_symptoms, symptom_problems
+from states.subjects.versions.problems import NamedPool, pool_problem
+from states.subjects.versions.room import PoolUse
 
 WAIT = Advice(first=ManualTask(ManualTaskKind.WAIT, "wait"))
 

@@ -7,14 +7,9 @@ import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.updates.apt import (
-    download_updates,
-    install_updates,
-    look_for_held_updates,
-    look_for_updates,
-)
 from orchestrator.errors import ConfigError, StepFailedError
-from states.abilities.updates.plan import NodeUpdates, nodes_to_update, refuse_updates
+from orchestrator.subjects.updates.apt import download_updates, install_updates, look_for_held_updates, look_for_updates
+from states.subjects.updates.plan import NodeUpdates, nodes_to_update, refuse_updates
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
 

@@ -6,9 +6,9 @@ from unittest import mock
 import pytest
 from click.testing import CliRunner
 
-from orchestrator.cli import update as command
-from states.abilities.updates.plan import NodeUpdates
+from orchestrator.subjects.updates import command
 from states.model.state_enums import Layer
+from states.subjects.updates.plan import NodeUpdates
 from tests.support.stack_cluster import CTDB, ONE, OTHER, facts_of, loaded, with_layer
 
 

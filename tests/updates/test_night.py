@@ -3,7 +3,7 @@
 import pytest
 from attrs import evolve
 
-from states.abilities.updates.nightly import (
+from states.subjects.updates.nightly import (
     NO_OBSTACLE,
     HeldUpdates,
     Night,

@@ -15,13 +15,13 @@ import pytest
 from orchestrator.cli import main
 from orchestrator.config import load
 from orchestrator.config.share import SHARES_GID, SHARES_GROUP
-from orchestrator.file_server.samba.files import render_samba_conf
-from orchestrator.file_server.users.node_calls import AccountNodes
-from orchestrator.file_server.users.settings import SCRIPTS, identity_arguments
-from orchestrator.file_server.users.spread import compare_accounts
+from orchestrator.subjects.samba.files import render_samba_conf
+from orchestrator.subjects.users.node_calls import AccountNodes
+from orchestrator.subjects.users.settings import SCRIPTS, identity_arguments
+from orchestrator.subjects.users.spread import compare_accounts
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, CommandNotSent, TransportFailure
-from states.file_server.users.problems import account_problems
+from states.subjects.users.problems import account_problems
 from tests.support.containers import started
 
 CLUSTER = """

@@ -5,11 +5,12 @@ from __future__ import annotations
 import pytest
 from click.testing import CliRunner
 
-from orchestrator.cli import account_commands, users
 from orchestrator.config import load
 from orchestrator.errors import ConfigError
-from states.file_server.users import changes
-from states.file_server.users.accounts import Accounts, Group, User
+from orchestrator.subjects.users import account_commands
+from orchestrator.subjects.users import command as users
+from states.subjects.users import changes
+from states.subjects.users.accounts import Accounts, Group, User
 from tests.users.pair_support import CLUSTER
 
 

@@ -9,13 +9,14 @@ import anyio
 import pytest
 from click.testing import CliRunner
 
-from orchestrator.cli import add_user_table, users
 from orchestrator.config import load
 from orchestrator.errors import ConfigError, StepFailedError
-from orchestrator.file_server.users.node_calls import AccountNodes
-from orchestrator.file_server.users.user_table import parse_user_table
+from orchestrator.subjects.users import add_from_table as add_user_table
+from orchestrator.subjects.users import command as users
+from orchestrator.subjects.users.node_calls import AccountNodes
+from orchestrator.subjects.users.user_table import parse_user_table
 from orchestrator.transport import CommandExited
-from states.file_server.users.accounts import Accounts
+from states.subjects.users.accounts import Accounts
 from tests.users.pair_support import CLUSTER
 
 SID = "S-1-5-21-1-2-3"

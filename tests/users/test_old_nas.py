@@ -10,7 +10,7 @@ import pytest
 
 from fixtures.lab.containers import NAMES
 from orchestrator.config import load
-from orchestrator.file_server.shares.top_folders import tend_top_folders
+from orchestrator.subjects.shares.top_folders import tend_top_folders
 from tests.support.containers import started
 from tests.support.manual import manual_text
 from tests.users.pair_support import CLUSTER, OWN_SHARES, PREPARE, Pair

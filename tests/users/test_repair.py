@@ -8,11 +8,11 @@ import pytest
 from attrs import evolve
 from click.testing import CliRunner
 
-from orchestrator.cli import users
 from orchestrator.errors import RefusedError
-from orchestrator.file_server.users import operations
-from states.file_server.users import changes
-from states.file_server.users.accounts import Accounts
+from orchestrator.subjects.users import command as users
+from orchestrator.subjects.users import operations
+from states.subjects.users import changes
+from states.subjects.users.accounts import Accounts
 
 COMMON = changes.add_user(Accounts(), {}, "anna")
 VICTIMS = changes.add_user(COMMON, {}, "vera")

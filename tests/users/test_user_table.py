@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from orchestrator.errors import ConfigError
-from orchestrator.file_server.users.password_hash import md4
-from orchestrator.file_server.users.user_table import NewUser, parse_user_table
+from orchestrator.subjects.users.password_hash import md4
+from orchestrator.subjects.users.user_table import NewUser, parse_user_table
 
 TODAY = date(2030, 5, 17)
 PLAIN = 'user,password,groups,uid\nanna,"a,b;""c",sales;board,\nBob,,sales,1005\n'

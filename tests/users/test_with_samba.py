@@ -12,15 +12,15 @@ import anyio
 import pytest
 
 from orchestrator.config import load
-from orchestrator.file_server.users.directory import read_directory, store_change
-from orchestrator.file_server.users.node_calls import AccountCall
-from orchestrator.file_server.users.settings import SCRIPTS, identity_arguments
 from orchestrator.probes.all_probes import PROBES
 from orchestrator.probes.probe import Question
+from orchestrator.subjects.users.directory import read_directory, store_change
+from orchestrator.subjects.users.node_calls import AccountCall
+from orchestrator.subjects.users.settings import SCRIPTS, identity_arguments
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.file_server.users import changes
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.state_enums import Node
+from states.subjects.users import changes
 from tests.users.pair_support import CLUSTER, add_by_hand, started_pair
 
 pytestmark = pytest.mark.timeout(1200)  # the image may have to be built

@@ -5,9 +5,9 @@ from __future__ import annotations
 from attrs import evolve
 
 from fixtures.situations import NAMES
-from states.abilities.versions.problems import GuardReport, NamedPool
-from states.abilities.versions.room import DAY_SECONDS as DAY
-from states.abilities.versions.room import PoolUse
+from states.subjects.versions.problems import GuardReport, NamedPool
+from states.subjects.versions.room import DAY_SECONDS as DAY
+from states.subjects.versions.room import PoolUse
 
 GIB, HOUR, NOW = 1 << 30, 3600, 20_000 * DAY
 OLD, RECENT, NEWEST = NOW - 8 * DAY, NOW - 2 * DAY, NOW - HOUR

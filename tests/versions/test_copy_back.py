@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from attrs import define
 
-from orchestrator.abilities.versions.copy_back import BLOCK_BYTES, CopyBack, opened
+from orchestrator.subjects.versions.copy_back import BLOCK_BYTES, CopyBack, opened
 
 ACL = struct.pack("<I" + "HHI" * 5, 2, 1, 6, 0, 2, 4, 1234, 4, 0, 0, 16, 4, 0, 32, 0, 0)
 ODD_NAME = os.fsdecode(b'line\nbreak "\xff" \xc3\xa4')

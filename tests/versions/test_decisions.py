@@ -6,17 +6,19 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import NAMES, WANTED, pair
-from states.abilities.versions.layout import (
+from states.model.problem import Severity
+from states.model.when_full import WhenFull
+from states.subjects.versions.layout import (
     LEAST_DISK_KIB,
     BackingVolume,
     holds_versions,
     pool_layout,
     why_not_convertible,
 )
-from states.abilities.versions.problems import GuardReport, NamedPool, pool_problem, stopped_problem, version_problems
-from states.abilities.versions.reach import describe_reach, reach_problem
-from states.abilities.versions.room import DAY_SECONDS as DAY
-from states.abilities.versions.room import (
+from states.subjects.versions.problems import GuardReport, NamedPool, pool_problem, stopped_problem, version_problems
+from states.subjects.versions.reach import describe_reach, reach_problem
+from states.subjects.versions.room import DAY_SECONDS as DAY
+from states.subjects.versions.room import (
     MIB,
     GuardAction,
     PoolUse,
@@ -25,10 +27,8 @@ from states.abilities.versions.room import (
     choose_guard_action,
     parse_pool_status,
 )
-from states.abilities.versions.schedule import expired_versions, is_due
-from states.abilities.versions.take import choose_trim, nodes_for_version, refuse_restore_without_room
-from states.model.problem import Severity
-from states.model.when_full import WhenFull
+from states.subjects.versions.schedule import expired_versions, is_due
+from states.subjects.versions.take import choose_trim, nodes_for_version, refuse_restore_without_room
 from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, OLD, ONE, OTHER, RECENT, report, use
 
 

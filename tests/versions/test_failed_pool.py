@@ -3,12 +3,12 @@
 import pytest
 from attrs import evolve
 
-from states.abilities.versions.failed_pool import PoolOnDisk, refuse_to_erase
-from states.abilities.versions.problems import GuardReport
 from states.machines import rolling
 from states.model.goal import RunState, Step
 from states.model.state_enums import DiskRecord, DiskState, Role
 from states.planning.step_safety_gate import refuse_if_rule_violated
+from states.subjects.versions.failed_pool import PoolOnDisk, refuse_to_erase
+from states.subjects.versions.problems import GuardReport
 from tests.support.stack_cluster import CTDB, away, facts_of, goal_of, loaded, with_side
 from tests.versions.pools_support import ONE, OTHER, report
 

@@ -12,13 +12,13 @@ import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.versions import guard, hidden_exchange, on_node, places, take, writers
-from orchestrator.abilities.versions.answers import NodeError
-from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
-from orchestrator.abilities.versions.store import ThinVolume, VersionStore
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
-from states.abilities.versions.room import DAY_SECONDS as DAY
+from orchestrator.subjects.versions import guard, hidden_exchange, on_node, places, take, writers
+from orchestrator.subjects.versions.answers import NodeError
+from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
+from orchestrator.subjects.versions.store import ThinVolume, VersionStore
+from states.subjects.versions.room import DAY_SECONDS as DAY
 from tests.ransomware.files_support import use_records_in
 from tests.support.jobs import UnrecordedJob
 from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, ONE, OTHER, report, use

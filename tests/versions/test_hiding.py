@@ -14,16 +14,16 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from orchestrator.abilities.installation.program import packed_program
-from orchestrator.abilities.versions import places
-from orchestrator.abilities.versions.files import guard_settings
-from orchestrator.abilities.versions.pair import VersionedPair
-from orchestrator.abilities.versions.paths import format_time
-from orchestrator.cli import versions as cli
 from orchestrator.config import load
-from states.abilities.ransomware.incident import Incident
-from states.abilities.versions.hidden import Hiding, decide, merge_hidings
-from states.abilities.versions.problems import GuardReport, NamedPool, version_problems
+from orchestrator.subjects.installation.program import packed_program
+from orchestrator.subjects.versions import command as cli
+from orchestrator.subjects.versions import places
+from orchestrator.subjects.versions.files import guard_settings
+from orchestrator.subjects.versions.pair import VersionedPair
+from orchestrator.subjects.versions.paths import format_time
+from states.subjects.ransomware.incident import Incident
+from states.subjects.versions.hidden import Hiding, decide, merge_hidings
+from states.subjects.versions.problems import GuardReport, NamedPool, version_problems
 from tests.everyday.pair_support import Pair
 from tests.users.pair_support import CLUSTER, started_pair
 from tests.versions.pools_support import use
@@ -33,7 +33,7 @@ FIRST, SECOND, LATER = 1_700_000_000, 1_700_003_600, 1_700_007_200
 ODD_NAMES = ("-o ro", "a\\040b #c", "$(touch x)'\"", "line\nbreak\r\u2028x", os.fsdecode(b"M\xfcller"), "日" * 85)
 MOUNT = """
 import os, subprocess, sys
-from orchestrator.abilities.versions import hiding, places
+from orchestrator.subjects.versions import hiding, places
 at = int(sys.argv[1])
 places.version_folder("files", at).mkdir(parents=True)
 with hiding.place_to_mount("files", at) as place:
@@ -43,7 +43,7 @@ with hiding.place_to_mount("files", at) as place:
     assert not hiding.hidden_paths("files") or not os.listdir(places.version_folder("files", at))
 """
 UNMOUNT = """
-from orchestrator.abilities.versions.on_node import open_store
+from orchestrator.subjects.versions.on_node import open_store
 store = open_store()[1]
 for at in store.mounted_versions():
     store._unmount(at)
@@ -211,7 +211,7 @@ def test_the_damage_of_ransomware_to_a_hidden_file_is_found(office):
 
 EXCHANGE = """
 import ast
-from orchestrator.abilities.versions import hidden_exchange
+from orchestrator.subjects.versions import hidden_exchange
 def run_on_peer(_settings, _node, script):
     print("asks", repr(script), flush=True)
     return ast.literal_eval(input())

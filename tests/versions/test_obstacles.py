@@ -15,15 +15,15 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import HERE, WANTED, load, pair
-from orchestrator.abilities.versions import convert, on_node, places, probe, store, take
-from orchestrator.abilities.versions.reports import NodeAnswer
-from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.probes.probe import Question
-from states.abilities.versions.layout import BackingVolume
-from states.abilities.versions.room import DAY_SECONDS as DAY
-from states.abilities.versions.table import VersionState
+from orchestrator.subjects.versions import convert, on_node, places, probe, store, take
+from orchestrator.subjects.versions.reports import NodeAnswer
+from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
+from states.subjects.versions.layout import BackingVolume
+from states.subjects.versions.room import DAY_SECONDS as DAY
+from states.subjects.versions.table import VersionState
 from tests.support.jobs import UnrecordedJob
 from tests.versions.pools_support import HOUR, NEWEST, NOW, ONE, OTHER, report
 

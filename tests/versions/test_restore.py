@@ -19,25 +19,25 @@ import anyio
 import pytest
 from click.testing import CliRunner
 
-from orchestrator.abilities.audit.events import Action, FileEvent
-from orchestrator.abilities.audit.search import Found
-from orchestrator.abilities.versions import guard, on_node, places, restoring, spelling
-from orchestrator.abilities.versions import pair as versioned_pair
-from orchestrator.abilities.versions import restore as restore_job
-from orchestrator.abilities.versions.answers import NodeError
-from orchestrator.abilities.versions.files import guard_settings
-from orchestrator.abilities.versions.history_lines import history_lines
-from orchestrator.abilities.versions.pair import VersionedPair
-from orchestrator.abilities.versions.paths import format_time, version_at
-from orchestrator.abilities.versions.settings import GuardSettings, VersionedMount
-from orchestrator.cli import audit
-from orchestrator.cli import versions as cli
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
-from states.abilities.ransomware.incident import Client
-from states.abilities.versions.problems import GuardReport, NamedPool
-from states.abilities.versions.room import DAY_SECONDS as DAY
-from states.abilities.versions.room import PoolUse
+from orchestrator.subjects.audit import command as audit
+from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.audit.search import Found
+from orchestrator.subjects.versions import command as cli
+from orchestrator.subjects.versions import guard, on_node, places, restoring, spelling
+from orchestrator.subjects.versions import pair as versioned_pair
+from orchestrator.subjects.versions import restore as restore_job
+from orchestrator.subjects.versions.answers import NodeError
+from orchestrator.subjects.versions.files import guard_settings
+from orchestrator.subjects.versions.history_lines import history_lines
+from orchestrator.subjects.versions.pair import VersionedPair
+from orchestrator.subjects.versions.paths import format_time, version_at
+from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 from states.model.facts import ClusterFacts
+from states.subjects.ransomware.incident import Client
+from states.subjects.versions.problems import GuardReport, NamedPool
+from states.subjects.versions.room import DAY_SECONDS as DAY
+from states.subjects.versions.room import PoolUse
 from tests.ransomware.files_support import use_records_in
 from tests.support.jobs import UnrecordedJob, site_of
 from tests.support.stack_cluster import loaded

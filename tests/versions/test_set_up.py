@@ -8,20 +8,20 @@ import time
 
 import pytest
 
-from orchestrator.abilities.installation.settings import settings_files
-from orchestrator.abilities.versions import take
-from orchestrator.abilities.versions.convert import parse_backing_volume
-from orchestrator.abilities.versions.files import guard_settings
-from orchestrator.abilities.versions.full_copy import parse_full_copy_problems
-from orchestrator.abilities.versions.paths import PathInMount, parse_path, version_at
-from orchestrator.abilities.versions.reports import SCRIPT, parse_answer
-from orchestrator.abilities.versions.settings import GuardSettings
-from orchestrator.abilities.versions.writers import is_clients_file, writable_exports
 from orchestrator.config import drbd_net_settings
 from orchestrator.errors import ConfigError
-from orchestrator.file_server.samba.share_lines import share_lines
-from states.abilities.preparation.plan import plan_preparation
-from states.abilities.preparation.steps import ServerFacts
+from orchestrator.subjects.installation.settings import settings_files
+from orchestrator.subjects.samba.share_lines import share_lines
+from orchestrator.subjects.versions import take
+from orchestrator.subjects.versions.convert import parse_backing_volume
+from orchestrator.subjects.versions.files import guard_settings
+from orchestrator.subjects.versions.full_copy import parse_full_copy_problems
+from orchestrator.subjects.versions.paths import PathInMount, parse_path, version_at
+from orchestrator.subjects.versions.reports import SCRIPT, parse_answer
+from orchestrator.subjects.versions.settings import GuardSettings
+from orchestrator.subjects.versions.writers import is_clients_file, writable_exports
+from states.subjects.preparation.plan import plan_preparation
+from states.subjects.preparation.steps import ServerFacts
 from tests.support.stack_cluster import loaded
 
 PAIR = """

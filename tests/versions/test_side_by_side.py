@@ -4,7 +4,7 @@ import threading
 
 import pytest
 
-from orchestrator.abilities.versions.side_by_side import SideBySide
+from orchestrator.subjects.versions.side_by_side import SideBySide
 
 
 def test_names_are_worked_on_at_once_and_nested_work_waits_for_no_thread():

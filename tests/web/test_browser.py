@@ -18,8 +18,6 @@ from orchestrator.config.share import ShareSection
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
 from orchestrator.web import PageAccessGuard
-from states.abilities.history.records import Deed, DeedKind
-from states.abilities.versions.problems import WRITES_STOPPED
 from states.health.assessment import Assessment
 from states.health.problem_kinds import DIVERGED, FENCING, NOT_SERVED
 from states.model.drill_record import DrillRecord, DrillResult
@@ -29,6 +27,8 @@ from states.model.job import Job, JobKind, JobRecord
 from states.model.problem import Problem
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import ConnectionState, Direction, Layer
+from states.subjects.history.records import Deed, DeedKind
+from states.subjects.versions.problems import WRITES_STOPPED
 from states.watch.cluster_snapshot import StateTransition
 from tests.sim.first_seconds_support import PAIRS, SAMPLE_SECONDS
 from tests.states.incidents_support import ALONE, LOST, STOPPED, WELL, watch

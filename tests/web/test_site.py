@@ -31,8 +31,8 @@ from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpServe
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.web import PageAccessGuard, StatusWebSite
 from orchestrator.web.site import static_file_names
-from states.abilities.ransomware.incident import Client, Incident
-from states.abilities.ransomware.problems import ransomware_problem
+from states.subjects.ransomware.incident import Client, Incident
+from states.subjects.ransomware.problems import ransomware_problem
 from tests.supervisor.pictures import SPLIT, START, cluster, snapshot
 from tests.support.stack_cluster import away, facts_of
 

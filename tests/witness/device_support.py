@@ -6,8 +6,8 @@ import re
 import shutil
 import subprocess
 
-from orchestrator.arbiters.witness.device import admit_script, authorized_lines
-from states.abilities.installation.facts import NodeLogin
+from orchestrator.subjects.witness.device import admit_script, authorized_lines
+from states.subjects.installation.facts import NodeLogin
 
 LOGINS = [NodeLogin(name, "root", (), 22, "", f"ssh-ed25519 AAAA{name}") for name in ("one", "two")]
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.arbiters.witness.files import guard_digest
-from orchestrator.arbiters.witness.parse import witness_facts
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import ConfigError
-from states.abilities.installation.facts import Installed
-from states.arbiters.witness.facts import NO_WITNESS, Guard, RoundOutcome, WatchdogKind
+from orchestrator.subjects.witness.files import guard_digest
+from orchestrator.subjects.witness.parse import witness_facts
+from states.subjects.installation.facts import Installed
+from states.subjects.witness.facts import NO_WITNESS, Guard, RoundOutcome, WatchdogKind
 from tests.installation.settings_support import GFS2, NODES, SERVICE, on_a_node, written
 from tests.witness.config_support import SECTION, WITNESSED, loaded
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.arbiters.witness import guard
-from orchestrator.arbiters.witness.guard import Guard, Service
+from orchestrator.subjects.witness import guard
+from orchestrator.subjects.witness.guard import Guard, Service
 
 SERVING = "cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----"
 FROZEN = "cs:WFConnection ro:Primary/Unknown ds:UpToDate/DUnknown C s---d-"

@@ -8,10 +8,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from orchestrator.arbiters.witness import guard
-from orchestrator.arbiters.witness.parse import witness_facts
-from orchestrator.layers.fencing.files import fence_script
-from states.arbiters.witness.facts import WitnessFault
+from orchestrator.subjects.fencing.files import fence_script
+from orchestrator.subjects.witness import guard
+from orchestrator.subjects.witness.parse import witness_facts
+from states.subjects.witness.facts import WitnessFault
 from tests.layers.fencing.fence_script_for_service_support import Service
 from tests.layers.fencing.fence_script_support import VICTIM, until, uptime
 from tests.witness.config_support import WITNESSED, loaded

@@ -10,11 +10,11 @@ from types import SimpleNamespace
 import pytest
 from attrs import define
 
-from orchestrator.arbiters.witness import watchdog
-from orchestrator.arbiters.witness.guard import WatchdogSwitch
-from orchestrator.arbiters.witness.parse import witness_facts
-from orchestrator.arbiters.witness.watchdog import SOFTDOG, WDIOF_ALARMONLY, Watchdog
-from states.arbiters.witness.facts import WatchdogLimit
+from orchestrator.subjects.witness import watchdog
+from orchestrator.subjects.witness.guard import WatchdogSwitch
+from orchestrator.subjects.witness.parse import witness_facts
+from orchestrator.subjects.witness.watchdog import SOFTDOG, WDIOF_ALARMONLY, Watchdog
+from states.subjects.witness.facts import WatchdogLimit
 from tests.witness.config_support import WITNESSED, loaded
 
 

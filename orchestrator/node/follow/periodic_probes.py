@@ -12,16 +12,18 @@ from collections.abc import Iterator
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.file_server.ctdb.files import runs_ctdb, smbd_watch_script
-from orchestrator.layers.service.parse import HUNG_SECONDS
-from orchestrator.layers.service.steps import NONE
 from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.subjects.ctdb.files import runs_ctdb, smbd_watch_script
+from orchestrator.subjects.service.parse import HUNG_SECONDS
+from orchestrator.subjects.service.steps import NONE
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.fullness import ROOM_STEP_PERCENT, UNUSABLE_ON_GFS2_KIB
 
 GUARDS_SCRIPT = strip_shell_comments(read_scripts("drbd/look_generation.sh", "drbd/look_guards.sh")) + "\nguards_sign"
 """Notices that somebody has changed DRBD's quorum or fencing."""
-SERVICE_FUNCTIONS = strip_shell_comments(read_scripts("layers/service/look_mount.sh", "layers/service/look_signs.sh"))
+SERVICE_FUNCTIONS = strip_shell_comments(
+    read_scripts("subjects/service/look_mount.sh", "subjects/service/look_signs.sh")
+)
 
 
 @frozen

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Protocol, runtime_checkable
 
-from states.abilities.verify.rules import VerifyResult
 from states.model.problem import Problem
+from states.subjects.verify.rules import VerifyResult
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from attrs import define
 
-from states.abilities.history.records import Pause, PauseCause
 from states.model.service_checks import CheckRound, CheckRoute
+from states.subjects.history.records import Pause, PauseCause
 
 SILENCE_SECONDS = 2.5
 """A silence that was heard for less is one lost ping, or the asking node's own cable has just come back."""

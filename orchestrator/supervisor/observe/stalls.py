@@ -7,7 +7,7 @@ from collections import deque
 from attrs import define, field
 
 from orchestrator.node.follow.follower_messages import Heartbeat
-from states.abilities.history.records import Pause, PauseCause
+from states.subjects.history.records import Pause, PauseCause
 
 STALL_SECONDS = 2.0
 """A heartbeat that is so late by the node's own clock shows a stall. A slow network does not count."""

@@ -11,7 +11,7 @@ import pytest
 
 from fixtures.lab.containers import NAMES, SHARED
 from orchestrator.config.service import ServiceSection
-from orchestrator.layers.connections.steps import TICKLE_SCRIPT, with_tickles
+from orchestrator.subjects.connections.steps import TICKLE_SCRIPT, with_tickles
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.layers.service.scripts_support import SCRIPT
 from tests.support.containers import started

@@ -6,10 +6,10 @@ import anyio
 import pytest
 
 from fixtures.lab.containers import NAMES
-from orchestrator.file_server.ctdb import probe
 from orchestrator.probes.probe import Question
+from orchestrator.subjects.ctdb import probe
 from orchestrator.transport import CommandExited
-from states.abilities.symptoms.problems import next_step_with_symptoms
+from states.subjects.symptoms.problems import next_step_with_symptoms
 from tests.layers.ctdb.facts_support import TEXT, A, B, seen
 from tests.layers.ctdb.pair_support import Pair, until
 from tests.support.container_transport import ContainerTransport

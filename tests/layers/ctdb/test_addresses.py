@@ -6,11 +6,11 @@ from ipaddress import ip_address
 
 import pytest
 
-from orchestrator.abilities.installation.hand_over import hand_over_files
 from orchestrator.errors import ConfigError
-from orchestrator.file_server.ctdb.parse import addresses_state, ctdb_state
 from orchestrator.layers.profiles import expected_stack
 from orchestrator.names import client_addresses_by_node, our_addresses
+from orchestrator.subjects.ctdb.parse import addresses_state, ctdb_state
+from orchestrator.subjects.installation.hand_over import hand_over_files
 from orchestrator.text.output_sections import OutputSections
 from states.model.goal import RunLedger
 from states.model.state_enums import Layer

@@ -28,7 +28,7 @@ def test_waiting_for_a_processor_is_no_hang(tmp_path, loadavg, smbd, other, is_s
     for pid, words in ((5, f"(smbd) {smbd}"), (6, other)):
         (tmp_path / str(pid)).mkdir()
         (tmp_path / f"{pid}/stat").write_text(f"{pid} {words} 1 2\n")
-    script = read_scripts("node/load.sh", "file_server/samba/answers.sh").replace("/proc/", f"{tmp_path}/")
+    script = read_scripts("node/load.sh", "subjects/samba/answers.sh").replace("/proc/", f"{tmp_path}/")
     script += f"""
         smbd_answers_within() {{ false; }}; answered_clients() {{ false; }}
         SMBD_SILENT_FILE={tmp_path}/silent smbd_pid=5 smbd_does={smbd}

@@ -7,10 +7,10 @@ from unittest import mock
 import anyio
 import pytest
 
-from orchestrator.abilities.up_down import clients_after_move, move
 from orchestrator.errors import RefusedError
-from orchestrator.file_server.shares.trial import parse_trial
-from orchestrator.file_server.shares.visit import Visit
+from orchestrator.subjects.shares.trial import parse_trial
+from orchestrator.subjects.shares.visit import Visit
+from orchestrator.subjects.up_down import clients_after_move, move
 from states.health.unserved import facts_with_probed_outages, refusing_share_problem
 from states.model.state_enums import Layer
 from tests.layers.ctdb.facts_support import TEXT, A, seen

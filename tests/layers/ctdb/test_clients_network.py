@@ -9,7 +9,7 @@ import pytest
 
 from fixtures.lab.containers import NAMES
 from fixtures.lab.system import run
-from orchestrator.file_server.ctdb.files import EVENT_SCRIPT
+from orchestrator.subjects.ctdb.files import EVENT_SCRIPT
 from tests.layers.ctdb.pair_support import LOG, Pair, until, with_ctdb
 from tests.support import durable_client
 from tests.support.containers import started

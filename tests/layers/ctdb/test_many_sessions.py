@@ -7,7 +7,7 @@ import time
 import pytest
 
 from fixtures.lab.containers import NAMES
-from orchestrator.file_server.ctdb.files import EVENT_SCRIPT
+from orchestrator.subjects.ctdb.files import EVENT_SCRIPT
 from states.model.state_enums import Layer
 from tests.bench.sessions_crowd import Login, Sessions
 from tests.layers.ctdb.pair_support import Pair, until, with_ctdb

@@ -9,9 +9,9 @@ import pytest
 from attrs import evolve
 
 from fixtures.lab.containers import NAMES
-from orchestrator.cli.move import move
 from orchestrator.errors import ConfigError
 from orchestrator.render.addresses import address_lines, addresses_to_json
+from orchestrator.subjects.up_down.move_command import move
 from states.machines.addresses import TABLE, TAKE_ADDRESSES, placement, recorded_move
 from states.model.address_move import NO_MOVE, AddressMove
 from states.model.goal import GoalReached, RunLedger, Step

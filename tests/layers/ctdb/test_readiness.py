@@ -11,27 +11,27 @@ import pytest
 import trio.testing
 from attrs import evolve
 
-from orchestrator.abilities.drill.run import Drill
-from orchestrator.abilities.rehearsal.record import format_record, parse_record
-from orchestrator.abilities.rehearsal.trials import Pace, trials_of_node
 from orchestrator.drbd.forecasts import build_forecaster, forecasts_to_json
 from orchestrator.node.records import format_drill_record, parse_node_records
 from orchestrator.render import print_cluster_state
+from orchestrator.subjects.drill.run import Drill
+from orchestrator.subjects.rehearsal.record import format_record, parse_record
+from orchestrator.subjects.rehearsal.trials import Pace, trials_of_node
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker
 from orchestrator.transport import CommandExited
-from states.abilities.drill.plan import DrillPlan, plan_drill
-from states.abilities.history.incident_words import describe_cause, describe_clients, incident_events
-from states.abilities.history.incidents import history_from_records
-from states.abilities.history.records import SignOfLife, record_from_json, record_to_json
-from states.abilities.installation.facts import Installation, Installed
-from states.abilities.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
-from states.abilities.repair.plan import RepairPolicies
 from states.health.take_over_readiness import TakeOver
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import LayerFact
 from states.model.goal import RunLedger
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import Layer
+from states.planning.repair.plan import RepairPolicies
+from states.subjects.drill.plan import DrillPlan, plan_drill
+from states.subjects.history.incident_words import describe_cause, describe_clients, incident_events
+from states.subjects.history.incidents import history_from_records
+from states.subjects.history.records import SignOfLife, record_from_json, record_to_json
+from states.subjects.installation.facts import Installation, Installed
+from states.subjects.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
 from states.watch.cluster_health import judge_health
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.layers.ctdb.facts_support import TEXT, A, B, seen

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from fixtures.lab.containers import NAMES
-from orchestrator.file_server.ctdb.files import EVENT_SCRIPT
+from orchestrator.subjects.ctdb.files import EVENT_SCRIPT
 from states.model.state_enums import Layer
 from tests.layers.ctdb.pair_support import LOG, PLAIN, Pair, StepError, until, with_ctdb
 from tests.support import durable_client

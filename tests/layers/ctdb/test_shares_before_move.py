@@ -5,12 +5,12 @@ from unittest import mock
 import anyio
 import pytest
 
-from orchestrator.abilities.up_down import shares_before_move
-from orchestrator.abilities.up_down.down import why_stop_ends_serving
-from orchestrator.abilities.up_down.invocation import Invocation
-from orchestrator.abilities.up_down.restart import node_stopper
-from orchestrator.cli import move_addresses
 from orchestrator.errors import RefusedError
+from orchestrator.subjects.up_down import move_addresses_command as move_addresses
+from orchestrator.subjects.up_down import shares_before_move
+from orchestrator.subjects.up_down.down import why_stop_ends_serving
+from orchestrator.subjects.up_down.invocation import Invocation
+from orchestrator.subjects.up_down.restart import node_stopper
 from states.health.unserved import refusing_share_problem
 from states.model.address_move import NO_MOVE, AddressMove
 from states.model.state_enums import Layer

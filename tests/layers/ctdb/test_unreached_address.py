@@ -8,20 +8,18 @@ import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.abilities.up_down.down import why_stop_ends_serving
-from orchestrator.abilities.up_down.restart import node_stopper
 from orchestrator.cli.status import status_to_json
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.errors import RefusedError
-from orchestrator.file_server.ctdb.parse import recorded_move
-from orchestrator.file_server.ctdb.steps import record_move_argv
-from orchestrator.file_server.exports import SUBJECT
 from orchestrator.layers.profiles import expected_stack
 from orchestrator.node import run_health_checks
 from orchestrator.node.supervisor_lock import alarms_line, parse_supervisor_lock
+from orchestrator.subjects.ctdb.parse import recorded_move
+from orchestrator.subjects.ctdb.steps import record_move_argv
+from orchestrator.subjects.exports.layers import SUBJECT
+from orchestrator.subjects.up_down.down import why_stop_ends_serving
+from orchestrator.subjects.up_down.restart import node_stopper
 from orchestrator.text.output_sections import OutputSections
-from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import RepairPolicies, decide_repair
 from states.health.assessment import Assessment
 from states.health.unserved import address_alarms
 from states.model.address_move import AddressMove, Unreached
@@ -35,6 +33,8 @@ from states.model.service_checks import (
     facts_with_failed_checks,
 )
 from states.planning.plan import build_plan
+from states.planning.repair.limits import RepairHistory
+from states.planning.repair.plan import RepairPolicies, decide_repair
 from states.watch.alarm_timing import AlarmTimer, Moment
 from states.watch.supervisor_decision import decide_alarms_and_repair
 from tests.layers.ctdb.facts_support import TEXT, A, B, seen

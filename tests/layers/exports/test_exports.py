@@ -12,8 +12,8 @@ from fixtures.lab.containers import NAMES
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.drbd.adopt import in_force
 from orchestrator.drbd.adopt.settle_defaults import kept_default_problems, settle_defaults
-from orchestrator.file_server.exports import SUBJECT, apply_exports_argv
-from orchestrator.file_server.exports.files import EXPORTS, SERVER, STATE_UNIT_PATH, nfs_files, render_exports
+from orchestrator.subjects.exports.files import EXPORTS, SERVER, STATE_UNIT_PATH, nfs_files, render_exports
+from orchestrator.subjects.exports.layers import SUBJECT, apply_exports_argv
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.layers.service.scripts_support import SCRIPT

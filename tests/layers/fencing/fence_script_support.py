@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.arbiters.handler import join_handler
+from orchestrator.subjects.fencing.handler_script import join_handler
 from orchestrator.text.node_parts import PLACES
 from tests.support.captures import captured
 
@@ -39,7 +39,7 @@ class Fence:
         self._bin = root / "bin"
         for folder in (self.home, self._bin):
             folder.mkdir()
-        text = join_handler("arbiters/agents/handler.sh")
+        text = join_handler("subjects/fencing/handler/agents.sh")
         for old, new in (
             ("/etc/orchestrate/fence", str(self.home)),
             ("/run/orchestrate", str(self.run)),

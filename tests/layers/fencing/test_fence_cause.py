@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from orchestrator.layers.fencing.parse import parse_last_fence
+from orchestrator.subjects.fencing.parse import parse_last_fence
 from states.model.past_fence import LinkFault
 from tests.layers.fencing.fence_script_support import FAVOURITE, VICTIM, fence
 

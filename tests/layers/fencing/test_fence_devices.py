@@ -10,8 +10,8 @@ import pytest
 from orchestrator.config import load
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.errors import ConfigError
-from orchestrator.layers.fencing.files import FENCE_FOLDER, addresses_unique_to_node, render_fence_files
 from orchestrator.layers.node_file import NodeFile
+from orchestrator.subjects.fencing.files import FENCE_FOLDER, addresses_unique_to_node, render_fence_files
 from tests.layers.fencing.fence_script_support import VICTIM, fence
 
 __all__ = ["fence"]

@@ -13,14 +13,14 @@ from hypothesis import strategies as st
 from fixtures.layer_facts import example_layer_fact
 from orchestrator.config import load
 from orchestrator.errors import ConfigError
-from orchestrator.layers.rhcs.cluster_conf import (
+from orchestrator.subjects.rhcs.cluster_conf import (
     cluster_conf_problems,
     config_version_of,
     parse_cluster_conf,
     with_config_version,
 )
-from orchestrator.layers.rhcs.files import render_cluster_conf, render_lvm_filter, rhcs_config_files
-from orchestrator.layers.rhcs.steps import next_config_version
+from orchestrator.subjects.rhcs.files import render_cluster_conf, render_lvm_filter, rhcs_config_files
+from orchestrator.subjects.rhcs.steps import next_config_version
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Layer
 from tests.layers.rhcs.proc_drbd_support import damaged

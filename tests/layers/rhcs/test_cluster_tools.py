@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.layers.rhcs.clustat import ClustatOutput, ClusterMember, RgmanagerService, parse_clustat
-from orchestrator.layers.rhcs.cman import CmanStatus, FenceDomain, parse_cman_status, parse_fence_domain
+from orchestrator.subjects.rhcs.clustat import ClustatOutput, ClusterMember, RgmanagerService, parse_clustat
+from orchestrator.subjects.rhcs.cman import CmanStatus, FenceDomain, parse_cman_status, parse_fence_domain
 from tests.layers.rhcs.proc_drbd_support import damaged
 from tests.support.captures import CAPTURES, captured
 from tests.support.strategies import STEADY
@@ -74,7 +74,7 @@ def test_clustat_without_rgmanager_manages_nothing() -> None:
 
 
 def test_every_text_is_read_here() -> None:
-    here = (CAPTURES.parents[1] / "tests/layers/rhcs/test_cluster_tools.py").read_text()
+    here = (CAPTURES.parents[1] / "tests/subjects/rhcs/test_cluster_tools.py").read_text()
     for path in (CAPTURES / "rhcs").glob("*.txt"):
         assert path.stem.startswith(("proc-", "events-")) or f'"{path.stem}"' in here, path.name
 

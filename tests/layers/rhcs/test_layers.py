@@ -13,9 +13,9 @@ from hypothesis import strategies as st
 from orchestrator.config import Config
 from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import expected_stack, read_stack_layer_facts
-from orchestrator.layers.rhcs import RHCS
-from orchestrator.layers.rhcs.files import rhcs_config_files
-from orchestrator.layers.rhcs.parse import NETWORK_MANAGER_ADVICE
+from orchestrator.subjects.rhcs.files import rhcs_config_files
+from orchestrator.subjects.rhcs.layers import RHCS
+from orchestrator.subjects.rhcs.parse import NETWORK_MANAGER_ADVICE
 from orchestrator.text.output_sections import OutputSections
 from states.model.state_enums import Layer
 from tests.layers.rhcs.proc_drbd_support import damaged

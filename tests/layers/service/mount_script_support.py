@@ -10,8 +10,8 @@ import pytest
 from attrs import define
 
 from orchestrator.layers.expected_volume_and_service import ExpectedService
-from orchestrator.layers.service.parse import service_layer_fact
 from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.subjects.service.parse import service_layer_fact
 from orchestrator.text.output_sections import OutputSections
 from tests.layers.service.scripts_support import SCRIPT, run
 

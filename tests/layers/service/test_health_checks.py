@@ -14,7 +14,7 @@ from attrs import evolve
 
 from orchestrator.config.health_check_section import CheckSection, check_section_problems
 from orchestrator.config.service import ServiceSection
-from orchestrator.layers.service import health_checks
+from orchestrator.subjects.service import health_checks
 from states.model.service_checks import (
     FAILED_ROUNDS_LIMIT,
     CheckHistory,

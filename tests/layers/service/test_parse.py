@@ -6,8 +6,8 @@ import pytest
 
 from orchestrator.layers.expected_volume_and_service import ExpectedService
 from orchestrator.layers.profiles import layer_step_argv
-from orchestrator.layers.service.parse import service_layer_fact
 from orchestrator.layers.step_context import StepContext
+from orchestrator.subjects.service.parse import service_layer_fact
 from orchestrator.text.output_sections import OutputSections
 from states.health.layer_findings import working_layer_findings
 from states.model.facts import ClusterFacts, NodeFacts

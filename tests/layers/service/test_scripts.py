@@ -86,7 +86,7 @@ def test_an_address_of_no_network_is_refused(hosts):
 def test_a_link_without_carrier_is_seen_and_gets_no_address(hosts):
     _, one, other = hosts
     one.call(f"add_address {ADDRESS}/24 -")
-    probe = f'{read_scripts("layers/service/look_signs.sh")}\nsign=; link_sign {ADDRESS} -; echo "$sign"'
+    probe = f'{read_scripts("subjects/service/look_signs.sh")}\nsign=; link_sign {ADDRESS} -; echo "$sign"'
     assert one.call(probe).strip() == "link eth0 with the address"
     for host, port in ((one, "v2"), (other, "v3")):
         run("ip", "-n", host.name.rpartition("-")[0] + "-switch", "link", "set", port, "down")

@@ -14,22 +14,22 @@ from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.layers.expected_volume_and_service import ExpectedService
 from orchestrator.layers.profiles import expected_stack, stack_probe_shell_text
-from orchestrator.layers.service.parse import service_layer_state
 from orchestrator.layers.step_context import StepContext
 from orchestrator.node.steps import step_shell_command
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.run.run_outcome import RunOutcome
 from orchestrator.run.stop_node import NodeStopper
+from orchestrator.subjects.service.parse import service_layer_state
 from orchestrator.text.output_sections import OutputSections
-from states.abilities.repair.limits import RepairHistory
-from states.abilities.repair.plan import RepairPolicies
-from states.arbiters.steps import FENCE_PEER
 from states.health.serving_summary import ServingState, summarize_serving
 from states.model.facts import LayerFact, NodeFacts
 from states.model.goal import GoalReached, ReadySteps, RefusalKind, Refused, RunLedger, RunState, Step
 from states.model.state_enums import ConnectionState, Direction, Layer, Node, Role
 from states.model.step_kinds import Action
+from states.planning.repair.limits import RepairHistory
+from states.planning.repair.plan import RepairPolicies
 from states.planning.stack_layers import decide_stack
+from states.subjects.fencing.steps import FENCE_PEER
 from states.watch.supervisor_decision import decide_alarms_and_repair
 from tests.layers.service.service_support import ONE, OTHER
 from tests.support.stack_cluster import SERVICE, facts_of, loaded, with_side

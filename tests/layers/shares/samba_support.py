@@ -12,13 +12,14 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
 from orchestrator.config.stack_sections import SambaSection
-from orchestrator.file_server.samba import files
-from orchestrator.file_server.settings import write_settings_argv
-from orchestrator.file_server.shares import apply_shares_argv, top_folders, trial
-from orchestrator.file_server.shares.visit import Visit
-from orchestrator.file_server.users.settings import identity_global_lines
 from orchestrator.layers.profiles import SERVICE_PROFILE
 from orchestrator.node import look, steps
+from orchestrator.subjects.samba import files
+from orchestrator.subjects.settings.layers import write_settings_argv
+from orchestrator.subjects.shares import top_folders, trial
+from orchestrator.subjects.shares.layers import apply_shares_argv
+from orchestrator.subjects.shares.visit import Visit
+from orchestrator.subjects.users.settings import identity_global_lines
 from orchestrator.text.read_shell_scripts import read_scripts
 
 OWN = read_scripts(*(path for name in ("settings", "shares") for path in SERVICE_PROFILE.drivers[name].scripts))

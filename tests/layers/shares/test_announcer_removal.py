@@ -10,7 +10,7 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
 from orchestrator.config.share import ShareSection
-from orchestrator.file_server.discovery import announcer, files
+from orchestrator.subjects.discovery import announcer, files
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
 

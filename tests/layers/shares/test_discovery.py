@@ -14,7 +14,7 @@ from fixtures.lab.containers import NAMES
 from fixtures.sim.layers.service.serving import ADDRESS, WHERE, file_server_config
 from orchestrator.config.share import ShareSection
 from orchestrator.config.stack_sections import SambaSection
-from orchestrator.file_server.discovery import announcer, files
+from orchestrator.subjects.discovery import announcer, files
 from tests.layers.ctdb.pair_support import until
 from tests.support.containers import started
 

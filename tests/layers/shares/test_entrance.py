@@ -10,13 +10,13 @@ import pytest
 from attrs import evolve
 
 from orchestrator.config.share import ShareSection
-from orchestrator.file_server.shares.entrance import parse_entrance
-from orchestrator.file_server.shares.trial import SCRIPT as TRIAL_SCRIPT
-from orchestrator.file_server.shares.visit import Visit
+from orchestrator.subjects.shares.entrance import parse_entrance
+from orchestrator.subjects.shares.trial import SCRIPT as TRIAL_SCRIPT
+from orchestrator.subjects.shares.visit import Visit
 from orchestrator.text.output_sections import OutputSections
-from states.file_server.entrance import refusal_under_ctdb
-from states.file_server.host_lists import HostLists
 from states.health.unserved import share_that_a_move_breaks
+from states.subjects.shares.entrance import refusal_under_ctdb
+from states.subjects.shares.host_lists import HostLists
 from tests.layers.shares.samba_support import SCRIPT, Samba
 from tests.support.containers import started
 

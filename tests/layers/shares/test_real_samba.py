@@ -10,9 +10,9 @@ import pytest
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.sim.layers.stage import stack_config
 from orchestrator.config.share import ShareSection as Share
-from orchestrator.file_server.flusher.on_node.shares import unreported_shares
-from orchestrator.file_server.samba.files import render_samba_conf
-from orchestrator.file_server.shares.unknown_names import ASK, calls_for_names, parse_unknown_names
+from orchestrator.subjects.flusher.on_node.shares import unreported_shares
+from orchestrator.subjects.samba.files import render_samba_conf
+from orchestrator.subjects.shares.unknown_names import ASK, calls_for_names, parse_unknown_names
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
 from tests.layers.shares.samba_support import SCRIPT, Samba
 from tests.support.containers import started
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
 
 DENIED = {"ACCESS_DENIED"}
 TREE = "find {} -printf '%p %U %G %m\\n' | sort"
-MODULE_SCRIPTS = ("file_server/samba/act.sh", "file_server/samba/modules.sh")
+MODULE_SCRIPTS = ("subjects/samba/act.sh", "subjects/samba/modules.sh")
 
 
 @pytest.fixture(scope="module")
@@ -259,7 +259,7 @@ def test_a_share_whose_section_we_begin_again_keeps_the_options_of_its_modules(s
     hiding = (
         'server_folder=/srv/files/.orchestrate; owners_smb_conf() { cat $conf; }; with_smb_conf() { "$@" -s $conf; }'
     )
-    functions = f"{SCRIPT}\n{read_scripts(*MODULE_SCRIPTS, 'file_server/users/hiding.sh')}\n{hiding}"
+    functions = f"{SCRIPT}\n{read_scripts(*MODULE_SCRIPTS, 'subjects/users/hiding.sh')}\n{hiding}"
     samba.serve(team=Share())
     for call in ("share_modules /root/own.conf /srv/files", "hiding_sections"):
         added = samba.node.run(

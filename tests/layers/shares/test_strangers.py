@@ -9,7 +9,7 @@ import anyio
 import pytest
 
 from orchestrator.config import load
-from orchestrator.file_server.shares.strangers import CLOSED_CONF, close_to_strangers
+from orchestrator.subjects.shares.strangers import CLOSED_CONF, close_to_strangers
 from tests.support.stack_cluster import facts_of
 from tests.users.pair_support import started_pair
 

@@ -1,1 +1,0 @@
-"""What a pair can do besides serving. Each ability is a folder."""

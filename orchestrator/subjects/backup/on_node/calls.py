@@ -1,0 +1,134 @@
+"""What a caller can ask of a node. The answer goes to stdout as JSON."""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import sys
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Any
+
+from orchestrator.subjects.backup.on_node.backup_job import Backup
+from orchestrator.subjects.backup.on_node.failure import JobError, describe_failure
+from orchestrator.subjects.backup.on_node.files import (
+    CTDB_DATABASES,
+    DATABASES,
+    NOT_RESTORED_FILE,
+    PAIR_FILE,
+    PATH,
+    RESTORED_FILE,
+    RESTORING_FILE,
+    folder_in_memory,
+    own_entries,
+    pack,
+    read_word,
+    replace_file,
+    run_tool,
+    server_folder,
+)
+from orchestrator.subjects.backup.on_node.job import Job, run_job, start_job, stop_job
+from orchestrator.subjects.backup.on_node.record import keep_record
+from orchestrator.subjects.backup.on_node.restic import Restic, complete_backups, fetch_settings
+from orchestrator.subjects.backup.on_node.restore_job import Restore
+
+
+def prepare_backup(request: dict[str, Any]) -> dict[str, Any]:
+    """Open the repository, check its owner, and return the pair's mark and ctdb's databases. This runs on a node that
+    serves, before any client has to wait for a snapshot.
+
+    The mark lies on the replicated disk. So an empty pair has another one, and cannot add the newest backup."""
+    folder, restic = server_folder(request["mount"]), Restic(request)
+    if (folder / RESTORING_FILE).exists():
+        raise JobError("snapshot", "a restore has not ended. To go on with it: orchestrate up")
+    lock_file = Path(f"{request['job_folder']}.preparing")
+    lock_file.parent.mkdir(exist_ok=True)
+    with lock_file.open("a") as lock:  # two `restic init` at once leave a key that does not fit the repository
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not read_word(folder / PAIR_FILE):
+            replace_file(folder / PAIR_FILE, os.urandom(8).hex().encode(), 0o644)
+        restic.open(may_create=request["may_create"])
+    pair = read_word(folder / PAIR_FILE)
+    restic.require_owner(pair)
+    return {"pair": pair, "files": export_from_ctdb() if request["with_ctdb"] else {}}
+
+
+def export_from_ctdb() -> dict[str, str]:
+    """Return ctdb's databases in the format of a plain Samba, so that either layout can take them."""
+    number, files = run_tool("ctdb", "pnn").strip(), {}
+    with folder_in_memory() as folder:
+        for name in DATABASES:
+            plain = folder / Path(name).name
+            if (CTDB_DATABASES / f"{plain.name}.{number}").exists():
+                run_tool("ltdbtool", "convert", "-o0", f"{CTDB_DATABASES / plain.name}.{number}", str(plain))
+                files[f"identity/{name}"] = pack(plain.read_bytes())
+    if f"identity/{DATABASES[-2]}" not in files:
+        raise OSError(f"ctdb's databases are not in {CTDB_DATABASES}")
+    return files
+
+
+def try_repository(request: dict[str, Any]) -> None:
+    """Fail unless the request's secrets open the repository."""
+    Restic(request).open()
+
+
+def list_backups(request: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return the complete backups in the repository, oldest first."""
+    restic = Restic(request)
+    restic.open()
+    return complete_backups(restic.snapshots())
+
+
+def read_settings(request: dict[str, Any]) -> dict[str, Any]:
+    """The cluster.toml of a backup with the files that it names, and the file system that had the users."""
+    with folder_in_memory() as folder:
+        manifest = fetch_settings(Restic(request), request["backup"], folder)
+        paths = (one for one in (folder / "config").rglob("*") if one.is_file() and not one.is_symlink())
+        files = {str(one.relative_to(folder / "config")): pack(one.read_bytes()) for one in paths}
+    return {"first": manifest["first"], "files": files}
+
+
+def inspect_mount(request: dict[str, Any]) -> dict[str, Any]:
+    """Describe a mounted file system with the fields of `states.subjects.backup.restore.RestoreTarget`."""
+    folder, room = server_folder(request["mount"]), os.statvfs(request["mount"])
+    files = (not one.is_dir() or any(walk[2] for walk in os.walk(one)) for one in own_entries(folder.parent))
+    return {
+        "name": request["name"],
+        "total_bytes": room.f_blocks * room.f_frsize,
+        "is_used": "\nuser:" in read_word(folder / "users/accounts") or any(files),
+        "restoring": read_word(folder / RESTORING_FILE),
+        "restored": read_word(folder / RESTORED_FILE),
+        "left_out": json.loads(read_word(folder / NOT_RESTORED_FILE) or "[]"),
+    }
+
+
+CALLS: tuple[Callable[[dict[str, Any]], Any], ...] = (
+    start_job,
+    stop_job,
+    keep_record,
+    prepare_backup,
+    try_repository,
+    list_backups,
+    read_settings,
+    inspect_mount,
+)
+
+
+def main(request: dict[str, Any], *, is_job: bool) -> None:
+    """Run the job, or run the call and print its answer. Called by `loader.py`."""
+    answer(request, CALLS, (Restore if request["kind"] == "restore" else Backup) if is_job else None)
+
+
+def answer(request: dict[str, Any], calls: Iterable[Callable[[dict[str, Any]], Any]], job: type[Job] | None) -> None:
+    """Run the job if there is one. Otherwise run the one of `calls` that the request names, and print its answer."""
+    os.umask(0o022)
+    os.environ["PATH"] = PATH
+    if job is not None:
+        run_job(request, job)
+        return
+    try:
+        found = {"result": next(one for one in calls if one.__name__ == request["call"])(request)}
+    except (JobError, OSError) as error:
+        found = {"failure": describe_failure(request, error, "start")}
+    json.dump(found, sys.stdout)

@@ -1,0 +1,1 @@
+"""Membership and locks: corosync, its key, and the lock manager."""

@@ -1,0 +1,97 @@
+"""The flusher's two commands: `serve`, and `stand-down`, which systemd runs however the first one has ended."""
+
+from __future__ import annotations
+
+import array
+import json
+import os
+import select
+import socket
+import sys
+import threading
+import time
+import traceback
+from collections.abc import Sequence
+from pathlib import Path
+
+from orchestrator.subjects.flusher.on_node import fuse, mounts, places, smbd
+from orchestrator.subjects.flusher.on_node.flushing import MountFlusher
+from orchestrator.subjects.flusher.on_node.journals import Gfs2Journal
+from orchestrator.subjects.flusher.on_node.keeper import Keeper, replace_text
+from orchestrator.subjects.flusher.on_node.listener import ReportListener
+from orchestrator.subjects.flusher.on_node.logins import LoginGate
+from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
+from orchestrator.subjects.flusher.on_node.settings import Settings
+
+SIGN_OF_LIFE_SECONDS = 5.0
+
+
+def serve(settings: Settings) -> None:
+    """Serve the log for ever. Raises OSError, also if somebody ends the file system."""
+    fuse.unmount(places.FUSE_DIR)
+    places.SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
+    logins = LoginGate()
+    keeper, handle = Keeper(settings, logins), places.JOURNAL_HANDLE.format(node=settings.node)
+    flushers = [MountFlusher(one, Gfs2Journal(one, handle)) for one in keeper.gfs2_mounts]
+    flushers += [MountFlusher(os.path.realpath(one), None) for one in settings.dirsync_mounts]
+    files = fuse.LogFileSystem(places.LOG_FILE, ReportListener(keeper, flushers))
+    # While systemd has a copy of the device, the end of this process lets no waiting smbd go on. `stand_down` does that.
+    _tell_systemd("FDSTOREREMOVE=1\nFDNAME=fuse")
+    _tell_systemd("FDSTORE=1\nFDNAME=fuse", [files.device])
+    _tell_systemd("READY=1")
+    for run in (keeper.run, logins.run, *(one.run for one in flushers)):
+        threading.Thread(target=run, daemon=True).start()
+    with mounts.MOUNTS_FILE.open() as table:
+        events, told_at = select.poll(), 0.0
+        events.register(files.device, select.POLLIN)
+        events.register(table, select.POLLPRI)
+        while True:
+            for descriptor, _ in events.poll(SIGN_OF_LIFE_SECONDS * 1000):
+                if descriptor == files.device:
+                    files.serve_next()
+                elif f" {places.FUSE_DIR} fuse " in mounts.MOUNTS_FILE.read_text(errors="replace"):
+                    keeper.wake.set()
+                else:
+                    raise OSError(f"{places.FUSE_DIR} was unmounted")
+            if time.monotonic() - told_at > SIGN_OF_LIFE_SECONDS:
+                told_at = time.monotonic()
+                _tell_systemd("WATCHDOG=1")
+
+
+def stand_down(settings: Settings) -> None:
+    """Give each GFS2 `sync`, and only then let the processes go on that wait for the flusher. Samba then writes to the
+    spool itself. Raises OSError."""
+    try:
+        for mount in settings.gfs2_mounts:
+            mounts.add_sync(os.path.realpath(mount))
+    finally:
+        fuse.unmount(places.FUSE_DIR)
+        fuse.unmount(places.LOGINS_FILE.parent)
+        places.STATE_FILE.unlink(missing_ok=True)
+    owner = OwnersSamba.read(Path(settings.smb_conf))
+    if replace_text(places.LOG_LEVEL_FILE, owner.log_lines(places.SPOOL_FILE if settings.audits else Path(os.devnull))):
+        for process in smbd.serving_processes():
+            process.reload()
+
+
+def _tell_systemd(lines: str, descriptors: Sequence[int] = ()) -> None:
+    if address := os.environ.get("NOTIFY_SOCKET"):
+        rights = [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", descriptors))] if descriptors else []
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as out:
+            out.sendmsg([lines.encode()], rights, 0, address.replace("@", "\0", 1))
+
+
+def _end_with_thread(failure: threading.ExceptHookArgs) -> None:
+    """Without one of its threads, the flusher would hold clients up for ever."""
+    traceback.print_exception(failure.exc_type, failure.exc_value, failure.exc_traceback)
+    os._exit(1)
+
+
+def main(folder: Path, command: str) -> None:
+    """`folder`: has the settings."""
+    threading.excepthook = _end_with_thread
+    settings = Settings(**json.loads((folder / "settings.json").read_bytes()))
+    try:
+        {"serve": serve, "stand-down": stand_down}[command](settings)
+    except OSError as error:
+        sys.exit(str(error))

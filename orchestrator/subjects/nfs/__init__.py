@@ -1,0 +1,1 @@
+"""The NFS server on a shared file system."""

@@ -1,0 +1,99 @@
+"""Writes the files of Samba from cluster.toml."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+
+from orchestrator.config import Config
+from orchestrator.layers.node_file import NodeFile
+from orchestrator.subjects.ctdb.files import durable_handle_lines
+from orchestrator.subjects.domain.settings import domain_global_lines
+from orchestrator.subjects.flusher.samba_lines import flusher_global_lines, takes_modules
+from orchestrator.subjects.samba.rpc_daemon import rpc_daemon_files
+from orchestrator.subjects.samba.safeguard_lines import lacks_only_safeguards
+from orchestrator.subjects.samba.share_lines import PRIVATE_FOLDER_SCRIPT, guest_lines, share_lines
+from orchestrator.subjects.users.settings import identity_global_lines, restricting_section
+from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
+from orchestrator.text.node_parts import PLACES
+from orchestrator.text.read_shell_scripts import read_scripts
+
+SAMBA_ORIGIN = "# written by orchestrate from cluster.toml; included by smb.conf, which is yours"
+CLUSTERED = (
+    "clustering = yes",
+    "ctdbd socket = /run/ctdb/ctdbd.socket",
+    "vfs objects = fileid",
+    "fileid:algorithm = fsname",
+)
+
+
+def _clustering_lines(config: Config) -> Iterable[str]:
+    return CLUSTERED if config.samba.clustering == "ctdb" else ()
+
+
+def _desktop_lines(config: Config) -> Iterator[str]:
+    if config.samba.streams:
+        yield "fruit:nfs_aces = no"  # a Mac would set its own modes, and so shut the other users of a share out
+    if config.samba.multichannel is not None:
+        yield f"server multi channel support = {'yes' if config.samba.multichannel else 'no'}"
+    if config.samba.announce:
+        yield "multicast dns register = no"  # smbd would announce the node's own name
+
+
+def _lost_client_lines(config: Config) -> Iterator[str]:
+    """Keepalives find an idle client gone, and the last option one that has not confirmed data. Linux waits two hours."""
+    if (seconds := config.samba.lost_client_seconds) and not config.cluster.uses_cman:
+        keepalive = f"TCP_KEEPIDLE={seconds // 2} TCP_KEEPINTVL={seconds // 12} TCP_KEEPCNT=6"
+        yield f"socket options = TCP_NODELAY {keepalive} TCP_USER_TIMEOUT={seconds * 1000}"
+
+
+def _closing_lines(config: Config) -> Iterator[str]:
+    """`up` writes that file for each node. Samba skips it while it is missing."""
+    if takes_modules(config):
+        yield f"include = {PLACES['CLOSED_CONF']}"
+
+
+GLOBAL_LINES: tuple[Callable[[Config], Iterable[str]], ...] = (
+    _clustering_lines,
+    _closing_lines,
+    durable_handle_lines,
+    guest_lines,
+    _desktop_lines,
+    domain_global_lines,
+    identity_global_lines,
+    _lost_client_lines,
+    flusher_global_lines,
+)
+"""Each gives lines for [global], and none if cluster.toml does not ask for its subject."""
+
+
+def render_samba_conf(config: Config) -> str:
+    """Samba's configuration of the shares."""
+    return join_nonempty_lines(
+        SAMBA_ORIGIN,
+        ini_section("global", *(line for lines in GLOBAL_LINES for line in lines(config))),
+        *("\n" + ini_section(name, *share_lines(config, share)) for name, share in config.share.items()),
+        restricting_section(config),
+    )
+
+
+def samba_files(config: Config, node: str) -> Iterator[NodeFile]:
+    """The files of one node."""
+    clustering = _clustering_on_node(config, node)
+    if clustering != "none":
+        text = render_samba_conf(config)
+        yield NodeFile(PLACES["SHARES_CONF"], text, is_earlier=partial(lacks_only_safeguards, text))
+        yield from rpc_daemon_files(config)
+        if any(share.private for share in config.share.values()):
+            script = read_scripts("subjects/samba/private_folder.sh")
+            yield NodeFile(PRIVATE_FOLDER_SCRIPT, f"# {GENERATED_FILE_NOTICE}\n{script}", ours=True)
+
+
+def samba_programs(config: Config, node: str) -> tuple[str, ...]:
+    """The programs and libraries that one node needs."""
+    programs = {"none": (), "plain": ("smbd",), "ctdb": ("smbd", "ctdbd", "samba/vfs/fileid.so")}
+    return programs[_clustering_on_node(config, node)]
+
+
+def _clustering_on_node(config: Config, node: str) -> str:
+    return config.samba.kind if config.share and node in config.storage_nodes else "none"

@@ -1,0 +1,69 @@
+"""How the layers of this subject are read, started and stopped."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from attrs import evolve
+
+from orchestrator.config import Config
+from orchestrator.config.share import SHARES_GID, SHARES_GROUP
+from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerDriver, LayerStep, Profile, Subject
+from orchestrator.layers.node_file import NodeFile, files_as_shell_arguments
+from orchestrator.layers.state_reader_helpers import DOWN, UP, StateAndDetail, fact_reader
+from orchestrator.subjects.setup.parse import config_files_state
+from orchestrator.subjects.shares.layers import tidy_stock_prefix
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
+from states.model.profiles import FILE_SERVER_ROWS, SETTINGS_LAYER
+
+
+def file_server_of_service(servers: Profile) -> Subject:
+    """What these subjects are beside a service: their files, their programs, and their rows of FILE_SERVER_ROWS."""
+
+    def read(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
+        state, detail = config_files_state(
+            sections, evolve(expected, files=servers.files(expected.config, expected.node))
+        )
+        lacks = sections.get("samba-lacks")
+        return (DOWN, f"missing: {', '.join(lacks.splitlines())}") if state is UP and lacks else (state, detail)
+
+    def write(to: LayerStep) -> Call:
+        return write_settings_argv(to.config, servers.files(to.config, to.step.node))
+
+    def look_calls(expected: ExpectedStack) -> Iterator[Call]:
+        config = expected.config
+        if SETTINGS_LAYER.name not in expected.layers:
+            return
+        yield "look_files", *(file.path for file in servers.files(config, expected.node))
+        yield "look_stack", " ".join(expected.programs), " ".join(expected.services)
+        if config.samba_service:
+            yield "look_samba_settings", config.samba.smb_conf, SHARES_GROUP, str(SHARES_GID)
+        yield from (call for one in servers.subjects for call in one.look_calls(expected))
+
+    def boot_links(expected: ExpectedStack) -> Iterator[str]:
+        for one in servers.subjects if SETTINGS_LAYER.name in expected.layers else ():
+            yield from one.boot_links(expected)
+
+    settings = LayerDriver(
+        fact_reader(read),
+        write,
+        scripts=("subjects/shares/group.sh", "subjects/shares/smb_conf.sh", "subjects/settings/act.sh"),
+    )
+    return Subject(
+        layers={SETTINGS_LAYER.name: settings, **{row.name: servers.drivers[row.name] for row in FILE_SERVER_ROWS}},
+        look_script=read_scripts("subjects/settings/look.sh"),
+        look_calls=look_calls,
+        programs=servers.programs,
+        boot_links=boot_links,
+    )
+
+
+def write_settings_argv(config: Config, files: tuple[NodeFile, ...]) -> Call:
+    """The call that gives a node these files."""
+    if not config.samba_service:
+        return "write_files", *files_as_shell_arguments(files)
+    heads = "\n".join(f"[{name}]" for name in config.share)
+    has_winbind = not {"winbind", "winbind.service"}.isdisjoint(config.service[config.samba_service].units)
+    own = (config.samba.smb_conf, SHARES_GROUP, str(SHARES_GID), heads, "yes" if has_winbind else "no")
+    return *tidy_stock_prefix(config), "write_samba_settings", *own, *files_as_shell_arguments(files)

@@ -1,0 +1,148 @@
+"""Closes Samba to strangers, as far as that keeps out no client for which the owner has made room.
+
+What is possible depends on the owner's smb.conf, too. So the settings are chosen from what each node has, and lie in
+a file of their own. That file also has a setting that only some releases of Samba know.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+
+from attrs import frozen
+
+from orchestrator.config import Config
+from orchestrator.config.validate_shares import option_id
+from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
+from orchestrator.remote_command import CommandEffect
+from orchestrator.subjects.flusher.samba_lines import takes_modules
+from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
+from orchestrator.text.node_parts import PLACES
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.transport import Transport
+from states.model.facts import ClusterFacts
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import UP, Advice, advise_decision
+
+OPEN_TO_STRANGERS = ProblemKind("open-to-strangers", Severity.NOTICE)
+SCRIPT, CLOSED_CONF = read_scripts("subjects/shares/strangers.sh"), PLACES["CLOSED_CONF"]
+SYNONYMS = {"serversmbencrypt": "smbencrypt", "public": "guestok", "minprotocol": "serverminprotocol"}
+OLD_PROTOCOL = re.compile(r"CORE|LANMAN|NT1", re.IGNORECASE)
+Sections = Mapping[str, Mapping[str, str]]
+"""By the name of a section, and then by `option_id`."""
+
+
+def parse_sections(text: str) -> Sections:
+    """Read the text of an smb.conf, without following its includes."""
+    sections: dict[str, dict[str, str]] = {"global": {}}
+    current = sections["global"]
+    for line in map(str.strip, text.splitlines()):
+        key, is_option, value = line.partition("=")
+        if line.startswith("["):
+            name = line[1:].partition("]")[0].strip()
+            current = sections.setdefault("global" if name.lower() == "global" else name, {})
+        elif is_option and not line.startswith(("#", ";")):
+            current[SYNONYMS.get(option_id(key), option_id(key))] = value.strip()
+    return sections
+
+
+@frozen
+class NodeSamba:
+    """`effective`: what testparm prints. `own`: smb.conf itself. `ours`: the text of CLOSED_CONF. `accounts_expire`: a
+    Unix account has a last day. `knows_directory_leases`: Samba does from 4.22 on."""
+
+    effective: Sections
+    own: Sections
+    ours: str = ""
+    accounts_expire: bool = False
+    knows_directory_leases: bool = False
+
+    @property
+    def guest_shares(self) -> list[str]:
+        """Of cluster.toml or of smb.conf."""
+        return [name for name, one in self.effective.items() if one.get("guestok", "").lower() == "yes"]
+
+    @property
+    def admits_smb1(self) -> bool:
+        """Old scanners and machine controls use it, and many of them cannot sign."""
+        return OLD_PROTOCOL.match(self.effective["global"].get("serverminprotocol", "")) is not None
+
+    def has_chosen(self, option: str) -> bool:
+        """Whether the owner has set this option of [global]."""
+        key = option_id(option)
+        is_ours = key in parse_sections(self.ours)["global"]
+        return key in self.own["global"] or (key in self.effective["global"] and not is_ours)
+
+
+def closing_lines(config: Config, samba: NodeSamba) -> Iterator[str]:
+    """A guest has no key to sign with, and needs the list of shares to find its own. With `smb encrypt` in [global],
+    Samba also asks guests to encrypt, and Linux then cannot mount. The line in each share of ours spares them."""
+    has_guests = bool(samba.guest_shares) or config.samba.guest_fallback is True
+    wanted = {} if has_guests else {"smb encrypt": "desired", "restrict anonymous": "1" if samba.admits_smb1 else "2"}
+    if not (has_guests or samba.admits_smb1):
+        wanted["server signing"] = "mandatory"
+    if config.samba.multichannel is None and config.samba_addresses:
+        wanted["server multi channel support"] = "no"
+    if samba.accounts_expire:  # only PAM keeps such an account out, but it makes each login slow
+        wanted["obey pam restrictions"] = "yes"
+    if samba.knows_directory_leases:  # a restore or an NFS client breaks no lease, so Windows would keep an old listing
+        wanted["smb3 directory leases"] = "no"
+    yield from (f"{option} = {value}" for option, value in wanted.items() if not samba.has_chosen(option))
+    if not has_guests:  # Debian's smb.conf takes each unknown name for a guest, who could list the shares
+        yield "map to guest = never"
+
+
+def render_closed_conf(config: Config, samba: NodeSamba) -> str:
+    """Return the text of CLOSED_CONF."""
+    return "".join(f"{line}\n" for line in (f"# {GENERATED_FILE_NOTICE}", *closing_lines(config, samba)))
+
+
+def parse_node_samba(said: str) -> NodeSamba | None:
+    """Parse what `show_samba_settings` prints; None if the node has no Samba that works."""
+    sections = OutputSections.parse(said)
+    if "[global]" not in (effective := sections.get("effective") or ""):
+        return None
+    own, ours = parse_sections(sections.get("own") or ""), (sections.get("ours") or "").strip()
+    expire, knows_leases = (sections.get(name) is not None for name in ("accounts-expire", "directory-leases"))
+    return NodeSamba(parse_sections(effective), own, ours, expire, knows_leases)
+
+
+async def close_to_strangers(
+    config: Config, transport: Transport, facts: ClusterFacts, *, mends: bool
+) -> list[Problem]:
+    """Bring each node's settings up to date if `mends`. Returns what stays open."""
+
+    async def tend(node: str) -> list[Problem]:
+        look = ("show_samba_settings", config.samba.smb_conf, CLOSED_CONF)
+        said = output_of(await call_node(transport, node, SCRIPT, look, effect=CommandEffect.READ))
+        if said is None or (samba := parse_node_samba(said)) is None:
+            return []  # other findings name a node that is silent, or whose smb.conf is wrong
+        text = render_closed_conf(config, samba)
+        if text.strip() == samba.ours:
+            return [] if mends else list(_left_open(config, node, samba))
+        why = f"{CLOSED_CONF} is missing, or does not fit smb.conf or this Samba"
+        if mends:
+            write = ("write_closed_conf", CLOSED_CONF, text)
+            outcome = await call_node(transport, node, SCRIPT, write, effect=CommandEffect.IDEMPOTENT)
+            if output_of(outcome) is not None:
+                return list(_left_open(config, node, samba))
+            why = complaint_of(outcome)
+        what = f"Samba on {node} may be open to strangers, or closed to guests"
+        return [Problem(OPEN_TO_STRANGERS, node, what, why, Advice("to correct that", UP))]
+
+    nodes = (
+        one for one in config.storage_nodes if config.share and takes_modules(config) and facts.node(one).reachable
+    )
+    return [one for found in (await ask_each(nodes, tend)).values() for one in found]
+
+
+def _left_open(config: Config, node: str, samba: NodeSamba) -> Iterator[Problem]:
+    """Guests that cluster.toml admits need no remark."""
+    reasons = [f"[{name}] admits guests" for name in samba.guest_shares if name not in config.share]
+    reasons += ["`server min protocol` admits SMB 1"] * samba.admits_smb1
+    if reasons:
+        listing = ", and strangers can list its shares and users" * bool(samba.guest_shares)
+        what = f"the clients of {node} need not sign{listing}"
+        advice = advise_decision("if no device needs that, remove it from smb.conf, and type `up`", "what travels how")
+        yield Problem(OPEN_TO_STRANGERS, node, what, f"in {config.samba.smb_conf}, {', and '.join(reasons)}", advice)

@@ -1,0 +1,254 @@
+"""`orchestrate up`, `orchestrate down` and `orchestrate restart`."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import anyio
+import click
+from attrs import asdict, frozen
+
+from orchestrator.advice_output import advice_to_json
+from orchestrator.cli import completers
+from orchestrator.cli.common import (
+    VERBOSE,
+    confirm_or_abort,
+    read_config,
+    read_config_to_apply,
+    require_known_node,
+    verbose_option,
+)
+from orchestrator.cli.invocation import open_invocation
+from orchestrator.config import Config
+from orchestrator.config.share_addresses import dns_records
+from orchestrator.drbd.adopt.in_force import record_defaults_in_force
+from orchestrator.drbd.adopt.settle_defaults import kept_default_problems
+from orchestrator.probes.set_up import close_config_with_passwords
+from orchestrator.render import (
+    make_console,
+    print_status_and_next_step,
+    print_wrapped,
+)
+from orchestrator.run.run_outcome import RunOutcome
+from orchestrator.subjects.installation.in_force import REPLACE_FLAG
+from orchestrator.subjects.up_down.down import take_down
+from orchestrator.subjects.up_down.introduction import Introduction
+from orchestrator.subjects.up_down.invocation import Invocation
+from orchestrator.subjects.up_down.restart import restart_nodes
+from orchestrator.subjects.up_down.up import bring_up
+from states.health.interrupted_restore import interrupted_restore_problems
+from states.health.resync_summary import running_resyncs
+from states.health.serving_summary import ServingState, summarize_serving
+from states.model.facts import ClusterFacts
+from states.model.fast_evolve import evolve
+from states.model.goal import GoalReached, Refused
+from states.model.service_checks import failed_check_advice
+from states.model.state_enums import Direction
+from states.planning.next_step_advice import next_step
+from states.rules.jobs import GIVE_UP_FLAG
+from states.rules.stale_copy import RISK_FLAG
+from states.subjects.backup.record import JobOnNode
+from states.subjects.rehearsal.problems import rehearsal_problems
+from states.subjects.versions.layout import BackingVolume, describe_conversion
+from states.subjects.versions.problems import CONVERT_FLAG
+
+NOTHING_NEW = Introduction({})
+
+
+@click.command()
+@click.option("--apply-config", is_flag=True, help="Also change files on the nodes that differ from cluster.toml.")
+@click.option(
+    "--degraded", is_flag=True, help="Continue without a node that is known to be off. See `fence` and `fence-ack`."
+)
+@click.option(
+    RISK_FLAG,
+    "risks",
+    is_flag=True,
+    help="With --degraded: serve from a node that cannot know whether the other one wrote later, and do not ask.",
+)
+@click.option(
+    REPLACE_FLAG, is_flag=True, help="With on_nodes: also replace somebody else's cluster.toml, or a newer release."
+)
+@click.option(CONVERT_FLAG, is_flag=True, help="For [versions]: put the volumes into thin pools, and do not ask.")
+@click.option(GIVE_UP_FLAG, is_flag=True, help="Forget the restores that were interrupted. The files stay as they are.")
+@click.option("--no-wait", is_flag=True, help="Return when clients can begin, even if a disk is still being copied.")
+@click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
+@click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
+@verbose_option
+@click.pass_obj
+def up(
+    obj: dict[str, Path | None],
+    apply_config: bool,
+    degraded: bool,
+    risks: bool,
+    replace_config: bool,
+    convert_volumes: bool,
+    give_up_restores: bool,
+    no_wait: bool,
+    as_json: bool,
+    quiet: bool,
+) -> int:
+    """Start everything on both nodes, in the right order.
+
+    You can type `up` again at any time: it looks at the nodes first, does only what is missing, and changes nothing if
+    everything runs. To see what it would do: `orchestrate plan`.
+
+    It says how to open the shares only once, and again if that changes. --verbose always says it."""
+    if risks and not degraded:
+        raise click.UsageError(f"{RISK_FLAG} works only with --degraded")
+    read = read_config_to_apply(obj)
+    config = read.config
+    if read.is_new_pair and close_config_with_passwords(config):  # later, a supervisor may read it as another user
+        click.echo(f"{config.path.name} has a password, so other users may no longer read it.", err=True)
+    goal = evolve(
+        config.build_goal(Direction.UP, apply_config, degraded=degraded),
+        risks_old_data=risks,
+        replaces_config=replace_config,
+        gives_up_restores=give_up_restores,
+    )
+    with open_invocation(obj, config, quiet=quiet) as typed:
+        owner = _OwnerAtTerminal(config, may_ask=not as_json and sys.stdin.isatty(), quiet=quiet)
+        outcome = bring_up(typed, goal, owner, waits=not no_wait, converts=convert_volumes)
+        record_defaults_in_force(config, typed.journal.path)
+        introduction = NOTHING_NEW if as_json or quiet else _choose_introduction(typed, outcome)
+        introduction.record(typed.journal)
+    outcome = _with_kept_defaults(config, outcome)
+    records = [asdict(one) for one in dns_records(config)]
+    more = {"dns_records": records} if records else None
+    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, introduction=introduction, more=more)
+    return 0
+
+
+def _choose_introduction(typed: Invocation, outcome: RunOutcome) -> Introduction:
+    """Return what `up` explains at its end: all with --verbose, and otherwise what is new after a change of the pair."""
+    goal = typed.config.build_goal(Direction.UP)
+    if summarize_serving(goal, outcome.facts).answer is not ServingState.YES:
+        return NOTHING_NEW
+    whole = Introduction.of_pair(typed.config, outcome.facts)
+    if click.get_current_context().meta.get(VERBOSE):
+        return whole
+    has_only_repaired = goal.on_nodes and not typed.screen.has_shown_installation
+    return whole.news(typed.journal) if outcome.sent and not has_only_repaired else NOTHING_NEW
+
+
+def _with_kept_defaults(config: Config, outcome: RunOutcome) -> RunOutcome:
+    kept = tuple(f"{one.what}: {one.evidence}; {one.remedy}" for one in kept_default_problems(config))
+    return outcome._replace(reached=GoalReached(outcome.reached.warnings + kept))
+
+
+@frozen
+class _OwnerAtTerminal:
+    """See `Owner`."""
+
+    config: Config
+    may_ask: bool
+    quiet: bool
+
+    def accepts_old_data(self, refused: Refused) -> bool:
+        """Raises UserDeclinedError if the answer is no."""
+        if self.may_ask:
+            advice = refused.advice
+            safe = f"\n{advice.first.words[0].upper()}{advice.first.words[1:]}." if advice.first is not None else ""
+            print_wrapped(make_console(sys.stderr), f"{refused.evidence}.\n{advice.cost}.{safe}")
+            confirm_or_abort("Serve from this copy anyway?")
+        return self.may_ask
+
+    def agrees_to_conversion(self, volumes: list[BackingVolume]) -> bool:
+        lines = ("Versions need thin volumes.", *map(describe_conversion, volumes), "That cannot be undone. Go on?")
+        return self.may_ask and click.confirm("\n".join(lines), err=True)
+
+    def watch_restore(self) -> AbstractContextManager[Callable[[JobOnNode], None]]:
+        from orchestrator.subjects.backup.command import MAY_LEAVE_RESTORE, job_progress
+
+        introduction = f"Restoring the backup of {self.config.backup.restore}.\n{MAY_LEAVE_RESTORE}"
+        return job_progress(introduction, quiet=self.quiet)
+
+
+@click.command()
+@click.option(
+    "--node",
+    "only",
+    metavar="NODE",
+    shell_complete=completers.complete_node_names,
+    help="Stop only this node. The other one keeps serving.",
+)
+@click.option(
+    "--degraded", is_flag=True, help="Continue without a node that is known to be off. See `fence` and `fence-ack`."
+)
+@click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
+@click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
+@verbose_option
+@click.pass_obj
+def down(obj: dict[str, Path | None], only: str | None, degraded: bool, as_json: bool, quiet: bool) -> int:
+    """Stop everything on both nodes, in the right order: the shares first, DRBD last. Your data stay as they are.
+
+    What `down` has stopped stays down until `orchestrate up`, even under a supervisor."""
+    config = read_config(obj)
+    node = require_known_node(config, only) if only else None
+    with open_invocation(obj, config, quiet=quiet) as typed:
+        outcome = anyio.run(partial(take_down, typed, node, degraded=degraded))
+    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet)
+    return 0
+
+
+@click.command()
+@click.option(
+    "--rolling",
+    is_flag=True,
+    required=True,
+    help="Restart one node after the other. Required, because there is no other way.",
+)
+@click.option("--reboot", is_flag=True, help="Also reboot each node.")
+@click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
+@click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
+@verbose_option
+@click.pass_obj
+def restart(obj: dict[str, Path | None], rolling: bool, reboot: bool, as_json: bool, quiet: bool) -> int:
+    """Restart one node after the other, while the other one serves.
+
+    The next node is stopped only when the one before is up again and its data are UpToDate."""
+    config = read_config(obj)
+    with open_invocation(obj, config, quiet=quiet) as typed:
+        outcome = restart_nodes(typed, reboot=reboot)
+    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet)
+    return 0
+
+
+def print_run_outcome(
+    config: Config,
+    reached: GoalReached,
+    facts: ClusterFacts,
+    sent: int,
+    *,
+    as_json: bool,
+    quiet: bool,
+    introduction: Introduction = NOTHING_NEW,
+    more: Mapping[str, Any] | None = None,
+) -> None:
+    """Print the outcome of a run. Of a file server that was introduced before, only what is wrong is printed.
+    `more`: further keys of the JSON."""
+    copying = list(running_resyncs(config.build_goal(Direction.UP), facts))
+    if as_json:
+        document: dict[str, Any] = {"reached": True, "steps_sent": sent, "warnings": list(reached.warnings)}
+        document["advice"] = advice_to_json(next_step(config.build_goal(Direction.UP), facts), config.path)
+        click.echo(json.dumps(document | ({"copying": copying} if copying else {}) | dict(more or {})))
+        return
+    for warning in reached.warnings:
+        print_wrapped(make_console(sys.stderr), f"warning: {warning}")
+    if quiet:
+        return
+    problems = (*rehearsal_problems(facts), *interrupted_restore_problems(facts))
+    if not sent and not copying and not problems and failed_check_advice(facts) is None:
+        click.echo(f"Nothing to do: everything {'runs' if reached.warnings else 'is as it should be'}.")
+    brief = bool(config.service or config.samba.addresses)
+    has_stack = bool(config.service or config.filesystem) and not config.cluster.uses_cman
+    only_wrong = has_stack and not introduction.is_first
+    print_status_and_next_step(
+        config, facts, sys.stdout, brief=brief, only_wrong=only_wrong, between=introduction.lines
+    )

@@ -1,0 +1,96 @@
+"""Keeps Debian's automatic updates and needrestart from restarting the pair's daemons. `orchestrate update` is not
+affected, because apt itself reads neither list."""
+
+from __future__ import annotations
+
+from orchestrator.config import Config
+from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
+from orchestrator.remote_command import CommandEffect
+from orchestrator.subjects.updates.held import SCRIPT
+from orchestrator.text.node_records import RECORD_PATHS
+from orchestrator.transport import Transport
+from states.model.distributions import DEBIAN, SAMBA_UNITS, all_unit_names
+from states.model.facts import ClusterFacts
+from states.model.problem import Problem, ProblemKind, Severity
+from states.model.remedy import UP, advise_repair
+
+UPDATES_NOT_HELD = ProblemKind("updates-not-held", Severity.NOTICE)
+WAITING_FILE, SINCE_FILE = RECORD_PATHS["WAITING_UPDATES_FILE"], RECORD_PATHS["WAITING_SINCE_FILE"]
+Daemons = tuple[tuple[str, ...], tuple[str, ...]]
+"""Debian's packages whose installation restarts some daemons, and the units of these daemons."""
+
+
+def _packages_of(*programs: str) -> tuple[str, ...]:
+    return tuple(map(DEBIAN.package_for_program, programs))
+
+
+LOCKING: Daemons = _packages_of("corosync", "dlm_controld", "lvmlockd"), all_unit_names("corosync", "dlm", "lvmlockd")
+SAMBA: Daemons = _packages_of("smbd", "winbindd", "ctdbd"), (*SAMBA_UNITS, *all_unit_names("ctdb"))
+NFS: Daemons = (
+    (*_packages_of("exportfs"), "nfs-common"),
+    (*all_unit_names("nfs"), "nfs-mountd", "nfs-idmapd", "nfsdcld", "rpc-statd"),
+)
+
+
+def daemons_of(config: Config) -> Daemons:
+    """Return the daemons that clients of this pair depend on. The other units of a service stay with their owner."""
+    named = {unit.removesuffix(".service") for one in config.service.values() for unit in one.units}
+    used = (
+        (LOCKING, config.filesystem),
+        (SAMBA, config.share or named & set(SAMBA[1])),
+        (NFS, config.export or named & set(NFS[1])),
+    )
+    found = [daemons for daemons, is_used in used if is_used and not config.cluster.uses_cman]
+    return tuple(one for packages, _ in found for one in packages), tuple(one for _, units in found for one in units)
+
+
+def render_apt_settings(packages: tuple[str, ...]) -> str:
+    """Return the part of apt.conf. Its hooks note which of the packages `orchestrate update` would install, and
+    since when, so that nothing has to ask apt later. They never fail."""
+    # A hook that fails makes apt fail, and the list of waiting updates is not worth that.
+    note = (
+        f"(LC_ALL=C apt-get --simulate upgrade --with-new-pkgs | grep -E '^Inst ({'|'.join(packages)}) ' | cut -d ' ' -f 2 "
+        f">{WAITING_FILE}.new && mv {WAITING_FILE}.new {WAITING_FILE}; "
+        f"if [ ! -s {WAITING_FILE} ]; then rm -f {SINCE_FILE}; elif [ ! -s {SINCE_FILE} ]; then date +%s >{SINCE_FILE}; fi"
+        ") 2>/dev/null || true"
+    )
+    held = "".join(f'\t"{package}$";\n' for package in packages)
+    return (
+        "// Written by `orchestrate up`.\n"
+        "// These packages restart their daemons, which clients depend on. A supervisor installs them at night,\n"
+        "// on one node after the other. To install them now: orchestrate update\n"
+        f"Unattended-Upgrade::Package-Blacklist {{\n{held}}};\n"
+        f'APT::Update::Post-Invoke-Success {{ "{note}"; }};\n'
+        f'DPkg::Post-Invoke {{ "{note}"; }};\n'
+    )
+
+
+def render_needrestart_settings(units: tuple[str, ...]) -> str:
+    """Return the part of needrestart.conf. needrestart then lists these units as deferred. Of our own units, only the
+    supervisor can be restarted at any time."""
+    return (
+        "# Written by `orchestrate up`.\n"
+        "# To restart these units: orchestrate restart --rolling\n"
+        f"$nrconf{{override_rc}}{{qr/^(?:{'|'.join(units)})(?:\\.service)?$/}} = 0;\n"
+        "$nrconf{override_rc}{qr/^orchestrate-(?!node\\b)/} = 0;\n"
+    )
+
+
+async def hold_back_updates(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
+    """Write both settings on each reachable storage node that has apt, or remove them if the pair has no such daemons
+    any more. Return a problem for each node on which that fails."""
+    packages, units = daemons_of(config)
+    settings = render_apt_settings(packages), render_needrestart_settings(units)
+    call = ("hold_back_updates", *settings) if packages else ("release_updates",)
+
+    async def install(node: str) -> Problem | None:
+        outcome = await call_node(transport, node, SCRIPT, call, effect=CommandEffect.IDEMPOTENT, limit=90.0)
+        if output_of(outcome) is not None:
+            return None
+        what = f"the settings for automatic updates could not be changed on {node}"
+        advice = advise_repair(node, f"on {node}, make /etc writable", UP)
+        return Problem(UPDATES_NOT_HELD, node, what, complaint_of(outcome), advice)
+
+    nodes = (facts.node(name) for name in config.storage_nodes)
+    asked = (node.name for node in nodes if node.reachable and (packages or node.waiting_updates is not None))
+    return [one for one in (await ask_each(asked, install)).values() if one is not None]

@@ -1,1 +1,0 @@
-"""Who decides that a node may go on alone."""

@@ -1,1 +1,0 @@
-"""Decisions about the users and the domain of a file server."""

@@ -1,0 +1,1 @@
+"""One folder for each subject, with its facts, tables, rules and problems."""

@@ -1,0 +1,73 @@
+"""Grows a resource to the sizes in cluster.toml while it serves. Only a command does that, because nothing can be made
+smaller again."""
+
+from __future__ import annotations
+
+from states.machines.resource import worst_pair
+from states.machines.resource_pair import are_both_identifiers_known
+from states.model.facts import ClusterFacts
+from states.model.goal import Decision, Goal, GoalReached, ReadySteps, RunState, Step, WantedResource
+from states.model.state_enums import Direction, Role
+from states.model.state_table import choose_row
+from states.model.step_kinds import Action
+from states.planning.step_safety_gate import admit_steps, step_for_side
+from states.subjects.growth.steps import ENLARGE_DISK, RESIZE, TABLE, Shortfall, Size, shortfalls, sides_of_each_volume
+
+
+def add_growth_steps(run: RunState, wanted: WantedResource, answer: Decision) -> Decision:
+    """The decision about a resource, with what its sizes need. DRBD's device grows before a second node becomes
+    Primary."""
+    if not wanted.sizes or not _may_grow(run.goal, wanted):
+        return answer
+    sides = run.facts.resource_sides(wanted.name, wanted.nodes)
+    promotes_second = (
+        isinstance(answer, ReadySteps)
+        and all(step.kind is Action.PROMOTE for step in answer.steps)
+        and any(side.role is Role.PRIMARY for side in sides)
+    )
+    if not (isinstance(answer, GoalReached) or promotes_second):
+        return answer
+    steps = _next_growth_steps(run.facts, wanted)
+    if not steps or (promotes_second and steps[0].kind not in (ENLARGE_DISK, RESIZE)):
+        return answer
+    return admit_steps(run, wanted, steps)
+
+
+def may_still_grow(run: RunState, wanted: WantedResource) -> bool:
+    """True while this run has steps of growing before it, or cannot know that yet: sizes above DRBD are read only from
+    a pair that is connected."""
+    if not wanted.sizes or not _may_grow(run.goal, wanted):
+        return False
+    pair = worst_pair(run.facts, wanted, run.ledger)
+    settled = pair.is_connected_and_in_sync and are_both_identifiers_known(pair) and not run.ledger.is_busy(wanted.name)
+    return not settled or bool(_next_growth_steps(run.facts, wanted))
+
+
+def _may_grow(goal: Goal, wanted: WantedResource) -> bool:
+    """True for a person's `up` of all nodes."""
+    return goal.direction is Direction.UP and not (
+        goal.unasked or goal.only or goal.degraded or goal.consents or wanted.to
+    )
+
+
+def _next_growth_steps(facts: ClusterFacts, wanted: WantedResource) -> list[Step]:
+    several = facts.node(wanted.nodes[0]).side(wanted.name).has_several_volumes
+    found = [one for sides in sides_of_each_volume(facts, wanted) for one in shortfalls(sides, wanted)]
+    return steps_from_lowest_state(found, wanted, per_volume=bool(several))
+
+
+def steps_from_lowest_state(found: list[Shortfall], wanted: WantedResource, *, per_volume: bool = False) -> list[Step]:
+    """The step that the table has for the lowest of these states, on each side that is in it."""
+    state = min((one.state for one in found), key=list(Size).index, default=Size.AS_WISHED)
+    row = choose_row(TABLE, state)
+    return [
+        step_for_side(
+            row,
+            one.side,
+            wanted.for_volume(one.side.volume.number) if per_volume else wanted,
+            args=one.size,
+            words={"found": one.found},
+        )
+        for one in found
+        if one.state is state and row is not None
+    ]

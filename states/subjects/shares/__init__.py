@@ -1,0 +1,1 @@
+"""Who gets into a share, judged from Samba's settings."""
