@@ -56,7 +56,6 @@ class ManualExcerpt:
 
 def page_paths() -> dict[str, str]:
     """Every page's path below docs/ by its name, such as "reference/safety.md" for "safety"."""
-    # A page in a folder replaces the link at its former path.
     files = (*MANUAL_FOLDER.glob("*.md"), *MANUAL_FOLDER.glob("*/*.md"))
     return {file.stem: file.relative_to(MANUAL_FOLDER).as_posix() for file in files}
 
@@ -67,8 +66,8 @@ def read_manual_pages() -> dict[str, str]:
 
 
 @cache
-def read_topic_aliases() -> dict[str, dict[str, str]]:
-    """The tables of topic_aliases.toml."""
+def read_topic_aliases() -> dict[str, str]:
+    """The place of each topic in topic_aliases.toml."""
     return tomllib.loads(Path(__file__).with_name("topic_aliases.toml").read_text("utf-8"))
 
 
@@ -76,7 +75,7 @@ def find_page_or_part(topic: str, known: Mapping[str, str]) -> tuple[ManualExcer
     """The page with this name or path, or the section that has this short name. Empty if there is neither."""
     name = topic.lower().removeprefix("docs/").removesuffix(".md")
     name = next((page for page, path in page_paths().items() if path == f"{name}.md"), name)
-    return _excerpt_at(read_topic_aliases()["parts"].get(name, name), known)
+    return _excerpt_at(read_topic_aliases().get(name, name), known)
 
 
 def _excerpt_at(place: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
@@ -140,7 +139,7 @@ def _search_pages(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, 
         return (*(one.found for one in named if one.is_definition), *page, *command)
     if named:
         return tuple(place.found for place in named)
-    return _excerpt_at(read_topic_aliases()["words"].get(name, ""), known) or _search_sentences(topic, places)
+    return _search_sentences(topic, places)
 
 
 def _search_sentences(topic: str, places: list[ManualEntry]) -> tuple[ManualExcerpt, ...]:

@@ -120,13 +120,12 @@ def _fence_agent_findings(
     config: Config, facts: ClusterFacts, shooter: str, victim: str, power: PowerStatus, took: float
 ) -> Iterator[Problem]:
     """Yield the findings from the answers of one node's fence agents. `took`: seconds, for all of the agents."""
-    older = power.code == 0 and victim in config.nodes_with_fence_agent and not power.on and not power.off
-    if older or power.code in (126, 127):
+    if power.code in (126, 127):
         yield Problem(
             AGENTS_NOT_INSTALLED,
             shooter,
             "its fence agents cannot be tested yet",
-            f"{FENCE_PATH} is {'of an earlier release' if older else 'not there'}",
+            f"{FENCE_PATH} is not there",
             Advice("to put it there", UP),
         )
         return

@@ -46,4 +46,4 @@ def complete_explain_topics(ctx: click.Context, _: click.Parameter, incomplete: 
 
     known = read_manual_pages()
     names = {name for text in known.values() for name in re.findall(r"^\| `([a-z][\w-]+)`", text, re.MULTILINE)}
-    return sorted(name for name in {*known, *read_topic_aliases()["parts"], *names} if name.startswith(incomplete))
+    return sorted(name for name in {*known, *read_topic_aliases(), *names} if name.startswith(incomplete))

@@ -104,4 +104,4 @@ def render_excerpts(found: tuple[ManualExcerpt, ...], width: int) -> list[str]:
 def _known_topics(known: dict[str, str]) -> set[str]:
     """Pages, their parts, and the words that begin a row of a table."""
     rows = {word for text in known.values() for word in re.findall(r"^\| `([^`]+)`", text, re.MULTILINE)}
-    return {*rows, *known, *read_topic_aliases()["parts"]}
+    return {*rows, *known, *read_topic_aliases()}

@@ -14,7 +14,7 @@ DRILL_LINE = re.compile(
     re.MULTILINE,
 )
 ADDRESS_PAUSE = re.compile(r"([0-9a-f.:]+)=([0-9]{1,9}\.[0-9])")
-"""These stand where a drill that has failed has its reason. An earlier release reads that only of such a drill."""
+"""These stand where a drill that has failed has its reason."""
 
 
 @lru_cache(256)

@@ -49,7 +49,7 @@ POINTS = sorted(
 
 
 def test_the_pages_are_the_folder_docs() -> None:
-    files = [path for path in (HERE / "docs").rglob("*.md") if not path.is_symlink()]
+    files = (HERE / "docs").rglob("*.md")
     assert sorted(read_manual_pages().items()) == sorted((path.stem, path.read_text()) for path in files)
 
 
@@ -62,7 +62,7 @@ def test_a_page_opens_by_its_path_with_or_without_its_folder() -> None:
 
 def test_each_alias_opens_its_place() -> None:
     pages, aliases = read_manual_pages(), read_topic_aliases()
-    for topic, place in (*aliases["parts"].items(), *aliases["words"].items()):
+    for topic, place in aliases.items():
         assert place in [f"{one.page}#{one.heading}".rstrip("#") for one in search_manual(topic, pages)], topic
 
 

@@ -4,10 +4,22 @@ import json
 import tarfile
 from pathlib import Path
 
-from tests.project.surface import paths
-
 STORED = Path(__file__).parent / "released_file_server"
 NODES = ["linux-nas01", "linux-nas02"]
+NAMED = frozenset({"nodes", "resources", "sides", "volumes", "layers", "not_up", "hung", "services"})
+"""Objects in JSON whose keys are names."""
+
+
+def paths(value, at):
+    """`nodes.NAME.state` for every value in a JSON document."""
+    if not at.endswith(("[]", ".NAME")):
+        yield at
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield from paths(inner, f"{at}.NAME" if at.rpartition(".")[2] in NAMED else f"{at}.{key}")
+    elif isinstance(value, list):
+        for one in value:
+            yield from paths(one, f"{at}[]")
 
 
 def files_of_node(node):

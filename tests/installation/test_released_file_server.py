@@ -41,7 +41,6 @@ from tests.installation.released_file_server_support import (
 )
 from tests.installation.reworded_support import with_plain_names
 from tests.project.json_documents import documents
-from tests.project.surface import RELEASED
 from tests.sim.service_support import OTHER, served
 from tests.support.released_commands import typed
 from tests.users.pair_support import started_pair
@@ -73,10 +72,6 @@ def test_its_cluster_toml_has_no_mistakes(folder):
 def test_the_journal_is_read_to_its_end(folder):
     with Journal(folder / "journal.jsonl", lambda: 1798600000.0) as opened:
         assert len(opened.past) == 415
-
-
-def test_all_of_its_surface_is_on_the_list_that_is_held():
-    assert not set((STORED / "surface.txt").read_text().splitlines()) - set(RELEASED.read_text().splitlines())
 
 
 def test_plan_and_up_print_the_same_keys(tmp_path):

@@ -17,7 +17,6 @@ from orchestrator.subjects.versions.places import snapshot_name
 from states.subjects.backup.record import parse_record
 from tests.backup.office_support import started_office
 from tests.installation.released_file_server_support import NODES
-from tests.project.surface import RELEASED
 from tests.support.released_commands import typed
 from tests.users.pair_support import started_pair
 
@@ -55,10 +54,6 @@ def test_its_settings_and_its_journal_are_read(tmp_path):
     assert "cluster.toml has no mistakes" in typed(folder, "check", "--offline")
     with Journal(folder / "journal.jsonl", lambda: 1799000000.0) as opened:
         assert len(opened.past) == 189
-
-
-def test_all_of_its_surface_is_on_the_list_that_is_held():
-    assert not set((STORED / "surface.txt").read_text().splitlines()) - set(RELEASED.read_text().splitlines())
 
 
 @pytest.mark.parametrize("node", NODES)

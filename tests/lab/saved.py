@@ -14,7 +14,7 @@ from orchestrator.config import load
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.subjects.splitbrain.archive import Archive
 from orchestrator.subjects.splitbrain.restore_image import restore_victim_image
-from orchestrator.subjects.splitbrain.save_blocks import SaveRequest
+from orchestrator.subjects.splitbrain.save_request import SaveRequest
 from tests.lab.cluster import DISK, N1, N2, Cluster
 
 VICTIM, SURVIVOR = N2, N1

@@ -36,7 +36,7 @@ from states.rules.stack_layers import LAYER_RULES
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
 README = ROOT / "README.md"
-PAGES = (README, ROOT / "CONTRIBUTING.md", *sorted(page for page in DOCS.rglob("*.md") if not page.is_symlink()))
+PAGES = (README, ROOT / "CONTRIBUTING.md", *sorted(DOCS.rglob("*.md")))
 SECTIONS = {
     config.ClusterSection: "[cluster]",
     config.SshSection: "[ssh]",

@@ -20,7 +20,8 @@ from orchestrator.remote_command import Command
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.subjects.splitbrain.extents import Extents
 from orchestrator.subjects.splitbrain.manifest import Manifest
-from orchestrator.subjects.splitbrain.save_blocks import SaveRequest, save_victim_blocks
+from orchestrator.subjects.splitbrain.save_blocks import save_victim_blocks
+from orchestrator.subjects.splitbrain.save_request import SaveRequest
 from orchestrator.transport import Outcome
 from tests.recovery.archive_support import Split, split
 from tests.recovery.extents_support import printed

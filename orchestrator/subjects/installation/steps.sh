@@ -213,8 +213,7 @@ remove_guard_of_versions() {
 		echo 'it still has versions, which would fill their pool without a guard. To delete them: orchestrate versions delete --all'
 		return 1
 	done
-	set -- $PROGRAMS/orchestrate --module orchestrator.subjects.versions.on_node # that of release 0.4 knows no `uninstall`
-	remove_unit "$VERSIONS_UNIT" && { "$@" uninstall 2>/dev/null || "$@" let_writes_go_on; } &&
+	remove_unit "$VERSIONS_UNIT" && $PROGRAMS/orchestrate --module orchestrator.subjects.versions.on_node uninstall &&
 		rm -rf $ON_NODE/versions.json "$LAST_DIR/version" "$STATE/versions-lost" "$RUN/versions"
 }
 

@@ -99,8 +99,6 @@ class Manifest:
         the epoch."""
         data = asdict(self, value_serializer=lambda _, __, value: value.runs if isinstance(value, Extents) else value)
         data["union"] = (self.victim.extents | self.survivor.extents).runs
-        if not self.sampled:  # earlier releases refuse a key that they do not know
-            del data["sampled"], data["sample_sha256"]
         indent = 1 if len(data["union"]) + len(self.chunks) < 10_000 else None  # indenting takes much memory
         return json.dumps({"format": FORMAT, **data}, indent=indent) + "\n"
 

@@ -30,8 +30,6 @@ from orchestrator.subjects.splitbrain.save_request import LARGE_DISK_BYTES, Save
 from states.model.goal import Refused
 from states.watch.resync_progress import ResyncProgress
 
-__all__ = ["SaveRequest", "hash_victim_changes", "read_survivor_extents", "read_victim_extents", "save_victim_blocks"]
-
 MEBIBYTE = 1024 * 1024
 LONG_READ_KIB = 20 * MEBIBYTE
 """KiB of unchanged blocks: a minute or more of reading."""
