@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from typing import Annotated
 from urllib.parse import unquote
 
 from attrs import field, frozen
 
 from orchestrator.config.supervise import TIME_OF_DAY, UNREAD_PREFIX
+from orchestrator.text.durations import DAYS
 
 LOGIN_IN_URL = re.compile(r"(?<=://)[^/:]*:(.*)@")
 MISREAD_REPOSITORIES = {
@@ -52,9 +54,9 @@ class BackupSection:
     """How fast a backup may send. 0: no limit. Values: Mbit/s."""
     download_limit: float = 0.0
     """How fast a trial restore may fetch. 0: as fast as `upload_limit`. Values: Mbit/s."""
-    trial_days: float = 7.0
+    trial_days: Annotated[float, DAYS] = 7.0
     """How often a backup is followed by a [trial restore](../guide/backup.md#know-that-it-works). 0: never.
-    Values: days, up to 366."""
+    Values: up to 366."""
     trial_percent: float = 2.0
     """How much of the repository each trial reads. The parts take turns. Values: percent, 0 to 100."""
     trial_gigabytes: float = 50.0

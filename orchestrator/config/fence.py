@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from typing import Annotated
 
 from attrs import field, frozen
+
+from orchestrator.text.durations import SECONDS
 
 CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 """What no line of text has; a tab may be."""
@@ -59,8 +62,8 @@ class FenceDeviceSection:
     """As in `[node.NAME.fence]`. Values: table: name to text."""
     level: int = 1
     """Lower levels are tried first. Values: 1 to 9."""
-    timeout: float = 0.0
-    """As in `[node.NAME.fence]`. Values: seconds, up to 300."""
+    timeout: Annotated[float, SECONDS] = 0.0
+    """As in `[node.NAME.fence]`. Values: up to 300."""
 
 
 @frozen
@@ -84,9 +87,9 @@ class FenceSection:
     [secret](../guide/security.md#secrets-outside-clustertoml)."""
     action: str = "off"
     """`reboot` brings the node back without you. Values: `"off"`, `"reboot"`."""
-    timeout: float = 0.0
+    timeout: Annotated[float, SECONDS] = 0.0
     """The time limit for one attempt. 0: the agent's own limits (`delay`, `login_timeout`, `shell_timeout`,
-    `power_timeout`, `power_wait`), from its metadata and `options`, plus 10 s. Values: seconds, up to 300."""
+    `power_timeout`, `power_wait`), from its metadata and `options`, plus 10 s. Values: up to 300."""
     device: dict[str, FenceDeviceSection] = field(factory=dict)
 
     @property

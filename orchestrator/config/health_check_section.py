@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from typing import Annotated
 
 from attrs import Factory, frozen
+
+from orchestrator.text.durations import SECONDS
 
 URL = re.compile(
     r"(?P<scheme>https?)://(?P<host>[A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(:(?P<port>[0-9]{1,5}))?(?P<path>/[!-\[\]-~]*)?"
@@ -27,10 +30,10 @@ class CheckSection:
     commands: list[str] = Factory(list)
     """Each command has to exit with 0. It runs as root on the other node, with the address in `$ADDRESS`. Values: shell
     commands."""
-    timeout: int = 5
-    """The time limit for each answer. Values: seconds, 1 to 120."""
-    grace: int = 60
-    """How long the units may need after their start until the checks pass. Values: seconds, 0 to 86400."""
+    timeout: Annotated[int, SECONDS] = 5
+    """The time limit for each answer. Values: 1 to 120."""
+    grace: Annotated[int, SECONDS] = 60
+    """How long the units may need after their start until the checks pass. Values: 0 to 86400."""
     automatic: bool = True
     """Also ping the address, and test Samba and NFS if they are among the `units`. Values: boolean."""
 

@@ -1,7 +1,8 @@
 """Reads what the sections of cluster.toml say about themselves, for the schema and for docs/reference/configuration.md.
 
-A section's docstring begins with its heading. The string below each key is "Meaning. Values: unit or values.". Both are
-Markdown, with links as seen from docs/reference/configuration.md. They are read from the source, so loading a file costs nothing.
+A section's docstring begins with its heading. The string below each key is "Meaning. Values: values.".
+A unit of time comes from the key's type. Both are Markdown, with links as seen from docs/reference/configuration.md.
+Loading a cluster.toml reads none of them.
 """
 
 from __future__ import annotations
@@ -9,7 +10,6 @@ from __future__ import annotations
 import ast
 import inspect
 import re
-from fractions import Fraction
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
@@ -17,15 +17,7 @@ from typing import Any
 
 from attrs import AttrsInstance, Factory, fields, frozen, has
 
-from orchestrator.config.section_introspection import named_section_class, section_key_types
-
-SECONDS_OF_UNIT = {
-    "milliseconds": Fraction(1, 1000),
-    "0.1 s": Fraction(1, 10),
-    "seconds": Fraction(1),
-    "hours": Fraction(3600),
-    "days": Fraction(86400),
-}
+from orchestrator.config.section_introspection import named_section_class, section_key_types, time_unit_of_key
 
 
 @frozen
@@ -35,12 +27,6 @@ class KeyDescription:
     default: Any
     values: str
     meaning: str
-
-    @property
-    def time_unit(self) -> str:
-        """The key's unit of time, as SECONDS_OF_UNIT names it; "" if the key is not a duration."""
-        unit = self.values.partition(",")[0]
-        return unit if unit in SECONDS_OF_UNIT else ""
 
 
 @frozen
@@ -64,12 +50,14 @@ def describe_section(kind: type[AttrsInstance]) -> SectionDescription:
     for one in fields(kind):
         if has(types[one.name]) or named_section_class(types[one.name]) is not None:
             continue
-        parts = re.fullmatch(r"(.+) Values: (.+)\.", written.get(one.name, ""))
-        if parts is None:
+        meaning, _, said = written.get(one.name, "").partition(" Values: ")
+        unit = time_unit_of_key(kind, one.name)
+        values = ", ".join(filter(None, (unit.name if unit else "", said.removesuffix("."))))
+        if not (meaning and values):
             raise ValueError(f'{kind.__name__}.{one.name} needs a docstring of the form "Meaning. Values: unit."')
         # attrs types a Factory as its value
         default = one.default.factory() if isinstance(one.default, Factory) else one.default  # type: ignore[arg-type]
-        keys[one.name] = KeyDescription(default, parts[2], parts[1])
+        keys[one.name] = KeyDescription(default, values, meaning)
     return SectionDescription(head[1], head[2], keys)
 
 

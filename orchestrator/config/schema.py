@@ -14,7 +14,7 @@ from attrs import NOTHING, AttrsInstance, fields, has
 
 from orchestrator.config.key_descriptions import KeyDescription, describe_section
 from orchestrator.config.secret_sources import NAME_PATTERNS, SECRET_FILE_SOURCES, holds_secret, names_secret_file
-from orchestrator.config.section_introspection import named_section_class, section_key_types
+from orchestrator.config.section_introspection import named_section_class, section_key_types, time_unit_of_key
 from orchestrator.config.sections import Config, VolumeSection
 from orchestrator.documentation_search import LINK
 from orchestrator.text.durations import DURATION
@@ -52,7 +52,7 @@ def _section_schema(kind: type[AttrsInstance]) -> dict[str, Any]:
             made = _section_schema(key_type)
         else:
             made = _key_schema(kind, name, key_type) | _description_default_and_enum(keys[name])
-            if keys[name].time_unit and key_type in (int, float):
+            if time_unit_of_key(kind, name) and key_type in (int, float):
                 made |= {"type": [made["type"], "string"], "pattern": DURATION.pattern}
         found["properties"][name] = made
     required = [one.name for one in fields(kind) if one.default is NOTHING]

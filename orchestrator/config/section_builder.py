@@ -13,7 +13,6 @@ from typing import Any
 from attrs import NOTHING, AttrsInstance, define, field, fields, has
 
 from orchestrator.config.errors import ConfigMistake
-from orchestrator.config.key_descriptions import SECONDS_OF_UNIT, describe_section
 from orchestrator.config.key_locations import Key, KeyLocator
 from orchestrator.config.secret_sources import (
     SECRET_FILE_SOURCES,
@@ -29,6 +28,7 @@ from orchestrator.config.section_introspection import (
     named_section_class,
     section_classes_by_heading,
     section_key_types,
+    time_unit_of_key,
 )
 from orchestrator.config.sections import IDENTIFYING_KEYS, Config, VolumeSection
 from orchestrator.config.share import ShareSection
@@ -406,12 +406,12 @@ def _duration_as_number(section: type[AttrsInstance], key: str, value: Any) -> A
     kind = section_key_types(section)[key]
     if kind not in (int, float) or not isinstance(value, str) or not re.match(r"[0-9.]+ ?[A-DF-Za-df-z]", value):
         return value
-    unit, seconds = describe_section(section).keys[key].time_unit, parse_duration(value)
-    if not unit:
+    unit, seconds = time_unit_of_key(section, key), parse_duration(value)
+    if unit is None:
         return value
     if seconds is None:
-        raise InvalidValueError(f'a number ({unit}) was expected, or a time like "30s", "10m", "4h" or "7d"')
-    number = seconds / SECONDS_OF_UNIT[unit]
+        raise InvalidValueError(f'a number ({unit.name}) was expected, or a time like "30s", "10m", "4h" or "7d"')
+    number = seconds / unit.seconds
     if kind is int and number.denominator != 1:
-        raise InvalidValueError(f"a whole number ({unit}) was expected, found {value}")
+        raise InvalidValueError(f"a whole number ({unit.name}) was expected, found {value}")
     return kind(number)

@@ -10,6 +10,7 @@ from typing import Any
 from attrs import AttrsInstance, has
 
 from orchestrator.config.sections import Config
+from orchestrator.text.durations import TimeUnit
 
 BOOLEANS = {"yes": True, "on": True, "true": True, "no": False, "off": False, "false": False}
 """How people write true and false."""
@@ -22,6 +23,17 @@ def section_key_types(kind: type[AttrsInstance]) -> dict[str, Any]:
     if kind is Config:
         return {name: one for name, one in found.items() if has(one) or named_section_class(one) is not None}
     return found
+
+
+def time_unit_of_key(kind: type[AttrsInstance], key: str) -> TimeUnit | None:
+    """None if the key is no length of time."""
+    declared = typing.get_args(_annotated_types(kind)[key])
+    return next((one for one in declared if isinstance(one, TimeUnit)), None)
+
+
+@cache
+def _annotated_types(kind: type[AttrsInstance]) -> dict[str, Any]:
+    return typing.get_type_hints(kind, include_extras=True)
 
 
 @cache

@@ -7,7 +7,7 @@ The docstrings of sections and keys are the manual (`key_descriptions`): after a
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Protocol
+from typing import Annotated, Protocol
 
 from attrs import Factory, evolve, field, frozen
 
@@ -36,6 +36,7 @@ from orchestrator.config.supervise import SuperviseSection
 from orchestrator.config.versions import VersionsSection
 from orchestrator.subjects.preparation.section import PrepareSection
 from orchestrator.subjects.witness.section import WitnessSection
+from orchestrator.text.durations import SECONDS, TENTHS
 from states.model.goal import Goal, WantedResource
 from states.model.profiles import (
     ADDRESSES,
@@ -99,9 +100,9 @@ class ClusterSection:
     drbd_version: int = 0
     """With 9, `up` [takes the nodes from DRBD 8.4 to DRBD 9](../guide/upkeep.md#from-drbd-84-to-drbd-9). With 0, they
     keep the DRBD that they have. Values: 0, 9."""
-    boot_timeout: float = 1800.0
+    boot_timeout: Annotated[float, SECONDS] = 1800.0
     """How long a command waits for a node that it has rebooted or switched on, shutdown and self-test included.
-    Values: seconds, 1 to 86400."""
+    Values: 1 to 86400."""
 
     @property
     def wants_drbd_9(self) -> bool:
@@ -129,10 +130,10 @@ class SshSection:
     """The nodes' host keys. To add one, log in by hand: `ssh root@NODE`. Values: path."""
     proxy_command: str = ""
     """Reaches sshd through a bastion: `"ssh -W %h:%p bastion"`. Values: shell command."""
-    connect_timeout: float = 10.0
-    """The time limit for the TCP connection or the proxy command. Values: seconds."""
-    keepalive: float = 5.0
-    """How often a silent connection is tested. Values: seconds."""
+    connect_timeout: Annotated[float, SECONDS] = 10.0
+    """The time limit for the TCP connection or the proxy command."""
+    keepalive: Annotated[float, SECONDS] = 5.0
+    """How often a silent connection is tested."""
     agent: bool = False
     """`true`: with `key`, also use the other keys of the SSH agent at `$SSH_AUTH_SOCK`. If you write `false`, no agent
     is used. Values: boolean."""
@@ -177,8 +178,8 @@ class ResyncSection:
     `c_fill_target`.
     """
 
-    c_plan_ahead: int = 20
-    """How far the rate controller plans ahead. 0: no controller, `rate` is fixed. Values: 0.1 s, 0 to 300."""
+    c_plan_ahead: Annotated[int, TENTHS] = 20
+    """How far the rate controller plans ahead. 0: no controller, `rate` is fixed. Values: 0 to 300."""
     rate: str = "100M"
     """`resync-rate`: the fixed rate, or the rate at which the controller starts. Values: per second, 1K to 4G."""
     c_max_rate: str = "4G"
@@ -256,15 +257,15 @@ class ResourceSection:
     accept_auto_discard: bool = False
     """Required by any `after_sb_` policy except `disconnect`, because DRBD then discards data without asking.
     Values: boolean."""
-    connect_deadline: float = 60.0
-    """How long `up` waits for the nodes to connect. Values: seconds."""
-    stall_after: float = 60.0
-    """A resync that makes no progress for this long counts as SyncStalled. Values: seconds."""
+    connect_deadline: Annotated[float, SECONDS] = 60.0
+    """How long `up` waits for the nodes to connect."""
+    stall_after: Annotated[float, SECONDS] = 60.0
+    """A resync that makes no progress for this long counts as SyncStalled."""
     manage_firewall: bool = True
     """Open the [firewall](../start/access.md#firewalls-and-ports) for the other node. Values: boolean."""
-    ping_timeout: int = 5
+    ping_timeout: Annotated[int, TENTHS] = 5
     """DRBD's `ping-timeout`. With fencing or a tie-breaker, `up` raises it to
-    [at least 20](hazards.md#a-busy-machine-is-taken-for-a-dead-one). Values: 0.1 s."""
+    [at least 20](hazards.md#a-busy-machine-is-taken-for-a-dead-one)."""
     resync: ResyncSection = Factory(ResyncSection)
     meta_disk: str = ""
     """Where the metadata is, if not at the end of the disk: `"/dev/vg0/md"`, or with an index `"/dev/sdc[0]"`.

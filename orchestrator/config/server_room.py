@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from attrs import frozen
+
+from orchestrator.text.durations import SECONDS
 
 SELF_TESTS = ("short", "long", "off")
 NUT_PORT = 3493
@@ -48,8 +50,8 @@ class UpsSection:
     stop: bool = True
     """A supervisor stops the pair before the battery is low, and starts it when the power is back. `false`: it only raises
     the alarms. Values: boolean."""
-    stop_early_seconds: int = 180
-    """The stop begins so long before the UPS would call its battery low. `0`: only when it does. Values: seconds."""
+    stop_early_seconds: Annotated[int, SECONDS] = 180
+    """The stop begins so long before the UPS would call its battery low. `0`: only when it does."""
     tolerated: tuple[str, ...] = ()
     """Words of `ups.status` that this model reports without a cause, and that are ignored. Values: such as `"BYPASS"`."""
 

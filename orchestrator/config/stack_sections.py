@@ -6,10 +6,12 @@ A cluster.toml with a [filesystem.NAME] has the whole stack; without one it is D
 from __future__ import annotations
 
 import re
+from typing import Annotated
 
 from attrs import Factory, field, frozen
 
 from orchestrator.config.fence import FenceSection as FenceSection  # noqa: PLC0414 - it is one of these sections
+from orchestrator.text.durations import MILLISECONDS, SECONDS
 
 NAME = re.compile(r"[a-z0-9][a-z0-9_]{0,29}")
 """A file system's name: GFS2 takes 30 characters, and it is part of device and lockspace names."""
@@ -23,14 +25,14 @@ CLUSTERINGS = ("plain", "ctdb", "none")
 class CorosyncSection:
     """[corosync]: The membership of a cluster with a `[filesystem.NAME]`."""
 
-    token: int = 3000
+    token: Annotated[int, MILLISECONDS] = 3000
     """A node that is silent for 2.2 times this value is fenced. Raise it if
-    [your machines stall](hazards.md#a-busy-machine-is-taken-for-a-dead-one). Values: milliseconds, 300 to 60000."""
+    [your machines stall](hazards.md#a-busy-machine-is-taken-for-a-dead-one). Values: 300 to 60000."""
     port: int = 5405
     """The port of corosync on the replication addresses. Values: UDP port."""
-    fence_delay: float = 10.0
+    fence_delay: Annotated[float, SECONDS] = 10.0
     """How long the other nodes wait before they fence the first node with storage. They do not wait if its fence agent
-    reports that it is off. Values: seconds, 0 to 60."""
+    reports that it is off. Values: 0 to 60."""
 
 
 @frozen
@@ -117,9 +119,9 @@ class SambaSection:
     sync_names: bool = field(default=True, kw_only=True)
     """`false`: confirmed contents stay safe, but a new, renamed or deleted name reaches the disks
     [a second or two later](../guide/shares.md#speed-instead-of-safety). That saves some flushes. Values: boolean."""
-    lost_client_seconds: int = field(default=120, kw_only=True)
+    lost_client_seconds: Annotated[int, SECONDS] = field(default=120, kw_only=True)
     """The locks of a client that has vanished from the network end after so long. It replaces `socket options` of your
-    smb.conf. 0: that setting stays yours, and Linux waits two hours. Values: seconds, 0 or 60 to 7200."""
+    smb.conf. 0: that setting stays yours, and Linux waits two hours. Values: 0 or 60 to 7200."""
 
     @property
     def kind(self) -> str:

@@ -9,8 +9,11 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Iterator
+from typing import Annotated
 
 from attrs import Factory, field, frozen
+
+from orchestrator.text.durations import DAYS, SECONDS
 
 POLICIES = ("repair", "observe", "off")
 """May act; only watches and tells; is left out altogether."""
@@ -45,8 +48,8 @@ class AlertsSection:
     """Sent with the machine's own sendmail. Values: mail addresses."""
     mail_from: str = "orchestrate"
     """The sender. Values: mail address."""
-    repeat: float = 14400.0
-    """How often an alarm that stays is sent again. 0: once only. Values: seconds."""
+    repeat: Annotated[float, SECONDS] = 14400.0
+    """How often an alarm that stays is sent again. 0: once only."""
     apprise: tuple[str, ...] = field(default=(), repr=False)
     """[Chat rooms, pagers and mail servers](../guide/monitoring.md#chat-pagers-and-mail-servers), such as
     `"ntfys://HOST/TOPIC"`. Never shown. Values: up to 20 URLs of Apprise, each a
@@ -54,8 +57,8 @@ class AlertsSection:
     heartbeat: str = field(default="", repr=False)
     """[Requested](../guide/monitoring.md#the-heartbeat) with GET while the cluster is watched. Never shown. Values:
     URL, a [secret](../guide/security.md#secrets-outside-clustertoml)."""
-    heartbeat_every: float = 60.0
-    """The time between two heartbeats. Values: seconds, 5 to 86400."""
+    heartbeat_every: Annotated[float, SECONDS] = 60.0
+    """The time between two heartbeats. Values: 5 to 86400."""
 
     @property
     def has_channel(self) -> bool:
@@ -85,10 +88,10 @@ class NamesSection:
     update. Values: path."""
     key_algorithm: str = "hmac-sha256"
     """dns: the algorithm of the key. Values: `hmac-sha224`, `-sha256`, `-sha384`, `-sha512`, `-sha1`, `-md5`."""
-    ttl: int = 10
-    """dns: how long clients may remember an answer. Values: seconds, 0 to 86400."""
-    timeout: float = 2.0
-    """The time limit for one attempt. Values: seconds, 0.1 to 60."""
+    ttl: Annotated[int, SECONDS] = 10
+    """dns: how long clients may remember an answer. Values: 0 to 86400."""
+    timeout: Annotated[float, SECONDS] = 2.0
+    """The time limit for one attempt. Values: 0.1 to 60."""
     command: tuple[str, ...] = ()
     """exec: runs in the folder of cluster.toml, with the records as JSON on stdin. Values: words."""
     file: str = ""
@@ -145,19 +148,19 @@ class SuperviseSection:
     layers: dict[str, str] = Factory(dict)
     """Overrides `policy` for single [layers](layers.md), such as `samba` or `"mount data"`. Values: table: layer to
     policy."""
-    sweep: float = 1.0
-    """How often a node checks its processes, mounts and locks for changes. Values: seconds, 0.2 to 5."""
-    look_every: float = 300.0
+    sweep: Annotated[float, SECONDS] = 1.0
+    """How often a node checks its processes, mounts and locks for changes. Values: 0.2 to 5."""
+    look_every: Annotated[float, SECONDS] = 300.0
     """How often the full state of each node is read, even if nothing has changed. With `on_nodes`, at least every 90 s.
-    Values: seconds, from 5."""
+    Values: from 5."""
     flaps: int = 3
     """If the same repair was needed this many times within `flap_window`, the supervisor moves the service if it can.
     Otherwise it gives up and raises `flapping`. Values: number, from 1."""
-    flap_window: float = 600.0
-    """The time within which `flaps` are counted. Values: seconds, from 1."""
-    verify_days: float | None = None
+    flap_window: Annotated[float, SECONDS] = 600.0
+    """The time within which `flaps` are counted. Values: from 1."""
+    verify_days: Annotated[float | None, DAYS] = None
     """How often both copies of each resource are [compared](../guide/storage.md#comparing-the-copies-regularly). 0:
-    never. Not set: 30, where the policy is `repair`. Values: days, up to 366."""
+    never. Not set: 30, where the policy is `repair`. Values: up to 366."""
     verify_hours: str = ""
     """When such a verify may start, in the supervisor's local time. Empty: at any time. Values: such as
     `"22:00-04:00"`."""

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Annotated
 
 from attrs import frozen
 
+from orchestrator.text.durations import DAYS, HOURS
 from states.model.when_full import WhenFull
 
 LIMITS = {
@@ -23,26 +25,26 @@ class VersionsSection:
     """[versions]: [Previous versions](../guide/versions.md) of the shares and exports. The section may be empty. It
     needs `on_nodes`, and a logical volume below DRBD."""
 
-    every_hours: int = 1
-    """How often a version is taken. 0: only by `orchestrate versions take`. Values: hours, 0 to 168."""
-    keep_hours: int = 24
-    """Every version is kept for so long. Values: hours, 1 to 168."""
+    every_hours: Annotated[int, HOURS] = 1
+    """How often a version is taken. 0: only by `orchestrate versions take`. Values: 0 to 168."""
+    keep_hours: Annotated[int, HOURS] = 24
+    """Every version is kept for so long. Values: 1 to 168."""
     keep_days: int = 14
     """The first version of each of so many days is kept. Values: 0 to 100."""
     keep_weeks: int = 8
     """The same for weeks. Values: 0 to 100."""
-    protect_days: int = 7
-    """If room runs short, older versions are deleted early, and younger ones only when that is not enough. Values:
-    days, 0 to 365."""
+    protect_days: Annotated[int, DAYS] = 7
+    """If room runs short, older versions are deleted early, and younger ones only when that is not enough.
+    Values: 0 to 365."""
     when_full: str = WhenFull.GIVE_WAY.value
     """What happens [if the pool is nearly full](../guide/versions.md#room). `"give-way"`: versions are deleted, but
     writes are stopped to save the last one before [ransomware](../emergencies/ransomware.md). `"stop-writes"`: writes
     are stopped to save any version of `protect_days`. `"delete-versions"`: writes are never stopped. Values: one of
     these."""
-    audit_days: int = 90
+    audit_days: Annotated[int, DAYS] = 90
     """For so long each node keeps
     [who has changed, moved or deleted which file](../guide/everyday.md#who-deleted-or-moved-it). 0: no such log is
-    kept. Values: days, 0 to 3660."""
+    kept. Values: 0 to 3660."""
 
     @property
     def stops_for_protected(self) -> bool:

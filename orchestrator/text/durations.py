@@ -4,6 +4,21 @@ from __future__ import annotations
 
 import re
 from fractions import Fraction
+from typing import NamedTuple
+
+
+class TimeUnit(NamedTuple):
+    """The unit of a key of cluster.toml, which declares it as `Annotated[int, SECONDS]`."""
+
+    name: str
+    seconds: Fraction
+
+
+MILLISECONDS = TimeUnit("milliseconds", Fraction(1, 1000))
+TENTHS = TimeUnit("0.1 s", Fraction(1, 10))
+SECONDS = TimeUnit("seconds", Fraction(1))
+HOURS = TimeUnit("hours", Fraction(3600))
+DAYS = TimeUnit("days", Fraction(86400))
 
 UNIT_SECONDS: dict[str, Fraction | int] = {
     "ms": Fraction(1, 1000),

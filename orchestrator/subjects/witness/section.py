@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 from attrs import frozen
+
+from orchestrator.text.durations import SECONDS
 
 
 @frozen
@@ -18,11 +22,11 @@ class WitnessSection:
     """The port of its SSH server. Values: TCP port."""
     address_on_nodes: str = ""
     """Where the nodes reach it, if `address` works only on your machine. Values: name or address."""
-    interval: int = 20
-    """How often each node tries the witness. Values: seconds, 2 to 3600."""
+    interval: Annotated[int, SECONDS] = 20
+    """How often each node tries the witness. Values: 2 to 3600."""
     watchdog: str = "auto"
     """The nodes' [watchdog](../guide/fencing.md#the-loser-leaves). `auto`: that of the hardware, else softdog.
     Values: `"auto"`, `"none"`, path below /dev."""
-    watchdog_timeout: int = 5
+    watchdog_timeout: Annotated[int, SECONDS] = 5
     """The watchdog is set to this. If the device that you name cannot tell its time, this value is believed.
-    Values: seconds, 3 to 60."""
+    Values: 3 to 60."""
