@@ -10,8 +10,7 @@ from attrs import evolve
 
 from orchestrator.errors import RefusedError
 from orchestrator.subjects.snapshots import freeze
-from orchestrator.subjects.splitbrain import command as recover
-from orchestrator.subjects.splitbrain import node_disk
+from orchestrator.subjects.splitbrain import node_disk, recover
 from states.model.consent import Consent
 from states.model.state_enums import Layer
 from tests.support.stack_cluster import FENCED, ONE, SERVICE, facts_of, goal_of, loaded, with_layer

@@ -12,8 +12,7 @@ from fixtures.situations.stacked import read_stack
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.errors import StepFailedError
 from orchestrator.run.journal import Journal, close_unfinished_steps, intents_without_outcome, read_records
-from orchestrator.subjects.splitbrain import command as recover
-from orchestrator.subjects.splitbrain import node_disk
+from orchestrator.subjects.splitbrain import node_disk, recover
 from states.model.goal import Goal
 from states.model.state_enums import ConnectionState, Direction, Role
 from states.subjects.splitbrain.assessment import assess_split_brain
@@ -51,7 +50,7 @@ def test_no_file_is_read_where_the_stack_hangs(tmp_path, monkeypatch):
     assert found.split
 
     async def files(seen):
-        return await recover._list_differing_files(None, GOAL, seen, (found,), quiet=True)
+        return await recover.list_differing_files(None, GOAL, seen, (found,), quiet=True)
 
     reports = anyio.run(files, facts)
     (why,) = reports[found.token].unmapped

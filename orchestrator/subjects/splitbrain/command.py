@@ -3,18 +3,14 @@ the pair again."""
 
 from __future__ import annotations
 
-import getpass
 import json
-import socket
 import sys
-from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import anyio
 import click
-from attrs import evolve
 
 from orchestrator.cli import completers
 from orchestrator.cli.busy_notice import run_with_busy_notice
@@ -31,40 +27,30 @@ from orchestrator.cli.common import (
 )
 from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
-from orchestrator.errors import ConfigError, RefusedError, StepFailedError
-from orchestrator.run.job import JobSite
+from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.run.journal import Journal
-from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.subjects.splitbrain.archive import free_bytes
 from orchestrator.subjects.splitbrain.archive_room import (
     ArchiveRoom,
-    refuse_if_archives_do_not_fit,
-    refuse_if_mount_hides_archives,
 )
-from orchestrator.subjects.splitbrain.assess import assess_chosen_pair, assess_resources
+from orchestrator.subjects.splitbrain.assess import assess_resources
 from orchestrator.subjects.splitbrain.assessment_json import assessment_as_json
 from orchestrator.subjects.splitbrain.cancel_victim_choice import withdraw_victim
 from orchestrator.subjects.splitbrain.carry_out import (
-    RecoveryReportWriter,
     SaveOptions,
-    carry_out_recovery,
-    why_files_unreadable,
 )
-from orchestrator.subjects.splitbrain.compare_files import approximate_file_report, with_user_names
-from orchestrator.subjects.splitbrain.discard_consent import OperatorChoice, decide_consents, refuse_if_split_unknown
+from orchestrator.subjects.splitbrain.discard_consent import refuse_if_split_unknown
 from orchestrator.subjects.splitbrain.file_changes import FileReport
 from orchestrator.subjects.splitbrain.print_file_report import print_file_table
 from orchestrator.subjects.splitbrain.print_plan import print_split_brain_assessment
+from orchestrator.subjects.splitbrain.recover import RecoveryRequest, list_differing_files, recover
 from orchestrator.subjects.splitbrain.report import archive_folder_name, how_to_get_files_back
-from orchestrator.subjects.splitbrain.save_request import VictimAndSurvivor
 from orchestrator.subjects.splitbrain.served import describe_served
 from orchestrator.subjects.up_down.command import print_run_outcome
 from states.diagnosis import diagnose_without_evidence
-from states.machines.requests import COMPARE_FILES
 from states.machines.resource import worst_pair
-from states.model.consent import Consent
 from states.model.facts import ClusterFacts
-from states.model.goal import Goal, GoalReached, RunLedger
+from states.model.goal import Goal, RunLedger
 from states.model.size_format import format_size
 from states.model.state_enums import Direction
 from states.rules.config_safety_rules import refuse_unsupported_definition
@@ -164,83 +150,16 @@ def recover_splitbrain(
         whole, facts = look()
         found = assess_resources(whole, facts, names, config.nodes_with_fence_agent)
         undecided = tuple(one for one in found if one.split and one.agreed is None and one.harmless is None)
-        files = anyio.run(partial(_list_differing_files, config, whole, facts, undecided, quiet=quiet))
+        files = anyio.run(partial(list_differing_files, config, whole, facts, undecided, quiet=quiet))
         return _show_and_record_assessments(config, whole, facts, found, files, saving, as_json=as_json)
-    return _recover(obj, config, names, look, (victim, shown), saving, every=every, as_json=as_json, quiet=quiet)
-
-
-def _recover(
-    obj: dict[str, Path | None],
-    config: Config,
-    names: tuple[str, ...],
-    look: Callable[[], tuple[Goal, ClusterFacts]],
-    chosen: tuple[str | None, str | None],
-    saving: SaveOptions,
-    *,
-    every: bool,
-    as_json: bool,
-    quiet: bool,
-) -> int:
-    """Repair the split brains of these resources, and write the reports. `chosen`: the values of --victim and
-    --shown."""
-    (victim, shown), (whole, facts) = chosen, look()
-    goal, found = assess_chosen_pair(whole, facts, names, config.nodes_with_fence_agent, victim, shown)
     with open_invocation(obj, config, quiet=quiet) as typed:
-        journal, screen = typed.journal, typed.screen
-        reports = RecoveryReportWriter(journal, saving.folder, screen)
-        late = reports.write_missing_reports(goal, facts, found)
-        found = tuple(one for one in found if one.resource not in late)
-        said = OperatorChoice(
-            f"{getpass.getuser()} at this machine", victim, shown, _last_shown_consent_tokens(journal, found)
-        )
-        try:
-            consents = decide_consents(goal, facts, found, said, one=not every)
-        except RefusedError:  # the nodes are not looked at in the same moment: the sides may have connected in between
-            whole, facts = look()
-            goal, found = assess_chosen_pair(whole, facts, names, config.nodes_with_fence_agent, victim, shown)
-            consents = decide_consents(goal, facts, found, said, one=not every)
-        if not consents:
-            screen.show_message(
-                "Nothing to repair: no resource has a split brain."
-                if not late
-                else f"{' and '.join(late)}: repaired already."
-            )
-            if as_json:
-                print_run_outcome(config, GoalReached(), facts, 0, as_json=True, quiet=quiet)
-            return 0
-        _refuse_without_room(config, whole, facts, found, consents, saving, quiet=quiet)
-        recovered = carry_out_recovery(typed, goal, evolve(whole, consents=consents), found, saving)
-    print_run_outcome(config, recovered.reached, recovered.facts, recovered.steps_sent, as_json=as_json, quiet=quiet)
+        recovered, consents = recover(typed, RecoveryRequest(names, victim, shown, saving, every, quiet), look)
+    if consents or as_json:
+        reached, facts = recovered.reached, recovered.facts
+        print_run_outcome(config, reached, facts, recovered.steps_sent, as_json=as_json, quiet=quiet)
     for consent in () if as_json or quiet else consents:
         click.echo(how_to_get_files_back(consent.victim, saving.folder / archive_folder_name(consent)), nl=False)
     return 0
-
-
-def _refuse_without_room(
-    config: Config,
-    goal: Goal,
-    facts: ClusterFacts,
-    found: tuple[SplitBrainAssessment, ...],
-    consents: tuple[Consent, ...],
-    saving: SaveOptions,
-    *,
-    quiet: bool,
-) -> None:
-    """Raises RefusedError if the archives of recoveries that have not begun may not fit, or if a mount would hide
-    them."""
-    victims = {one.resource: one.victim for one in consents}
-    if not saving.waived and (host := socket.gethostname()) in config.node:
-        refuse_if_mount_hides_archives(saving.folder, config.mounts, facts.node(host), victims.values())
-    new = [one for one in found if one.resource in victims and one.agreed is None]
-
-    def rooms(files: dict[str, FileReport]) -> list[ArchiveRoom]:
-        return [saving.room(goal, facts, one, victims[one.resource], files) for one in new]
-
-    if saving.waived or sum(room.most_bytes for room in rooms({})) <= free_bytes(saving.folder):
-        return
-    changed = tuple(one for one in new if one.harmless != victims[one.resource])
-    files = anyio.run(partial(_list_differing_files, config, goal, facts, changed, quiet=quiet))
-    refuse_if_archives_do_not_fit(rooms(files), saving.folder)
 
 
 def _withdraw_victim_choices(
@@ -276,16 +195,6 @@ def _withdraw_victim_choices(
     return 0
 
 
-def _last_shown_consent_tokens(journal: Journal, found: tuple[SplitBrainAssessment, ...]) -> dict[str, str]:
-    """The token that --plan showed last on this machine, for each resource and its two nodes."""
-    thirds = {one.resource: one.third for one in found}
-    return {
-        record["resource"]: record["token"]
-        for record in journal.past
-        if record["kind"] == "assessed" and record.get("third", "") == thirds.get(record["resource"], "")
-    }
-
-
 def _read_goal_and_facts(
     config: Config, names: tuple[str, ...], apply_config: bool, *, every: bool, quiet: bool
 ) -> tuple[Goal, ClusterFacts]:
@@ -310,39 +219,6 @@ def _selected_resources(config: Config, resource: str | None, every: bool, victi
     if victim is not None:
         require_known_node(config, victim)
     return tuple(config.resource) if resource is None else (require_known_resource(config, resource),)
-
-
-async def _list_differing_files(
-    config: Config,
-    goal: Goal,
-    facts: ClusterFacts,
-    found: tuple[SplitBrainAssessment, ...],
-    *,
-    quiet: bool,
-) -> dict[str, FileReport]:
-    """List which files differ, by the token of each of these splits. Both nodes keep writing, so the
-    list is approximate. It has both sides' changes, so either node can stand in for the victim. If a node's stack
-    hangs, no file is read, because reading would hang, too."""
-    reports = {}
-    async with connect_to_nodes(config, compare=False) as remote:
-        for one in found:
-            victim, survivor = one.sides[1].node, one.sides[0].node
-            if why := why_files_unreadable(goal, facts, one):
-                reports[one.token] = FileReport(victim, survivor, unmapped=(why,))
-                continue
-            request = VictimAndSurvivor(one.resource, victim, survivor)
-            compare = partial(approximate_file_report, remote, request, is_counted=one.ancestor)
-            try:
-                with Journal(journal_path(config), wall_clock) as journal:
-                    site = JobSite(remote, journal, SilentProgressListener(), new_holder_and_run_id()[0], wall_clock)
-                    step = partial(site.carry_out, COMPARE_FILES, victim, facts, compare)
-                    notice = f"comparing the files of {one.resource} on both nodes"
-                    report = await run_with_busy_notice(notice, step, quiet=quiet)
-                    reports[one.token] = await with_user_names(remote, report)
-            except StepFailedError as why:  # the rest of the evidence is worth showing all the same
-                unseen = f"no file could be read: {why}"
-                reports[one.token] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))
-    return reports
 
 
 def _show_and_record_assessments(
