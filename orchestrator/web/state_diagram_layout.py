@@ -14,7 +14,7 @@ from states.machines.all_tables import JOBS, MACHINES
 from states.model.state_enums import Direction, TransitionTrigger
 from states.model.state_table import Row
 
-NEVER_SHOWN = ("alone", "request", *JOBS)
+NEVER_SHOWN = ("alone", "request", "versions-guard", *JOBS)
 """No part of the page's picture is in one of their states."""
 
 

@@ -16,6 +16,7 @@ from states.subjects.quorum import table as tie_breaker
 from states.subjects.splitbrain import table as split_brain_recovery
 from states.subjects.upgrade import steps as upgrade
 from states.subjects.versions import table as versions
+from states.subjects.versions import write_stop
 from states.subjects.witness import installation as enrolment
 from states.subjects.witness import table as witness
 
@@ -38,6 +39,7 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "backup-restore": backup.FILE_RESTORE,
     "version": versions.VERSION,
     "restore": versions.RESTORE,
+    "versions-guard": write_stop.TABLE,
     "fsck": fsck.CHECK,
     "fsck-repair": fsck.REPAIR,
     "request": requests.TABLE,

@@ -79,8 +79,8 @@ def desk(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "home"))
     monkeypatch.setattr(journal_places, "STATE", tmp_path / "state")
     monkeypatch.setattr(common, "make_transport", lambda _: nodes)
-    for module in ("history", "moments"):
-        monkeypatch.setattr(f"orchestrator.cli.{module}.wall_clock", lambda: NOW)
+    for module in ("subjects.history.command", "cli.moments"):
+        monkeypatch.setattr(f"orchestrator.{module}.wall_clock", lambda: NOW)
     service = tmp_path / "state" / config.cluster.name / "journal.jsonl"
     with monkeypatch.context() as zone, Journal(service, lambda: NIGHT):
         zone.setenv("TZ", "CET-1")

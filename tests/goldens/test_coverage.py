@@ -107,7 +107,9 @@ def test_every_row_of_the_smaller_tables_is_in_a_plan() -> None:
     taken = {item.step.row for item in items if item.step}
     awaited = {item.waiting.event for item in items if item.waiting}
     rows = [
-        row for name in MACHINES.keys() - {"resource", "recovery", "layer", "node", *JOBS} for row in MACHINES[name]
+        row
+        for name in MACHINES.keys() - {"resource", "recovery", "layer", "node", "versions-guard", *JOBS}
+        for row in MACHINES[name]
     ]
     left = (row for row in rows if row not in taken and row.event not in awaited)
     assert [row.event for row in left if row.step not in STEPS_NEVER_PLANNED] == []

@@ -256,9 +256,12 @@ def test_no_file_of_ours_is_taken_for_a_packages(tmp_path: Path) -> None:
         assert not is_package_default_file(file.path, file.text), file.path
 
 
+WITH_LAYERS = [one.parent for one in PACKAGE.glob("subjects/*/layers.py")]
+
+
 @pytest.mark.parametrize(
     "path",
-    sorted(path for top in ("layers", "file_server") for path in (PACKAGE / top).rglob("*.sh")),
+    sorted(path for top in (PACKAGE / "layers", *WITH_LAYERS) for path in top.rglob("*.sh")),
     ids=lambda path: f"{path.parent.name}/{path.name}",
 )
 def test_the_scripts_are_good_for_any_sh(path: Path) -> None:

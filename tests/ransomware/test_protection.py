@@ -18,7 +18,7 @@ from orchestrator.subjects.ransomware.protection import Protection
 from orchestrator.subjects.ransomware.records import delivery_script, read_incidents
 from orchestrator.subjects.ransomware.version_check import VersionCheck
 from orchestrator.subjects.versions.answers import NodeError
-from orchestrator.subjects.versions.background import Job
+from orchestrator.subjects.versions.background import BackgroundWork
 from orchestrator.subjects.versions.places import version_folder
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 from orchestrator.text.utc_time import format_utc
@@ -45,7 +45,7 @@ def guard(office, tmp_path, monkeypatch):
     (tmp_path / "smb.conf").write_text("[global]\n  Invalid Users = root\n[other]\ninvalid users = x\n")
     mounts = (VersionedMount("files", str(office.now)),)
     settings = GuardSettings(VersionsSection(), {}, mounts, "r0", (None, "@temps"), str(tmp_path / "smb.conf"))
-    monkeypatch.setattr(Job, "start", lambda _, work: work.__name__ in ("run", "_judge_for_ever") or work())
+    monkeypatch.setattr(BackgroundWork, "start", lambda _, work: work.__name__ in ("run", "_judge_for_ever") or work())
     monkeypatch.setattr(protection, "run_on_peer", Mock())
     monkeypatch.setattr(enforcer, "run", Mock())
     monkeypatch.setattr(enforcer, "serves_smb", lambda _: True)

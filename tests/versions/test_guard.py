@@ -14,11 +14,12 @@ from attrs import evolve
 
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
-from orchestrator.subjects.versions import guard, hidden_exchange, on_node, places, take, writers
+from orchestrator.subjects.versions import guard, hidden_exchange, on_node, places, take, write_stop, writers
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 from orchestrator.subjects.versions.store import ThinVolume, VersionStore
 from states.subjects.versions.room import DAY_SECONDS as DAY
+from states.subjects.versions.write_stop import TABLE, Writes
 from tests.ransomware.files_support import use_records_in
 from tests.support.jobs import UnrecordedJob
 from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, ONE, OTHER, report, use
@@ -41,7 +42,7 @@ def store(tmp_path, monkeypatch):
     for module in (guard, writers):
         monkeypatch.setattr(module, "run", Mock())
     use_records_in(tmp_path, monkeypatch)
-    monkeypatch.setattr(guard, "run_on_peer", Mock())
+    monkeypatch.setattr(write_stop, "run_on_peer", Mock())
     monkeypatch.setattr(hidden_exchange, "run_on_peer", Mock(return_value=""))
     monkeypatch.setattr(guard, "CLOCK_DOUBTED_FILE", tmp_path / "clock-doubted")
     monkeypatch.setattr(guard, "backup_snapshot_time", Mock(return_value=None))
@@ -50,8 +51,8 @@ def store(tmp_path, monkeypatch):
     monkeypatch.setattr(guard, "notify", Mock())
     monkeypatch.setattr(guard, "unwritten_bytes", lambda: 0)
     monkeypatch.setattr(guard, "mount_points", lambda: {"/files"})
-    monkeypatch.setattr(guard.Job, "start", lambda job, work: job._run(work))
-    monkeypatch.setattr(guard.Guard, "_take", Mock())
+    monkeypatch.setattr(guard.BackgroundWork, "start", lambda job, work: job._run(work))
+    monkeypatch.setattr(guard.PoolGuard, "_take", Mock())
     places.LVM_SETTINGS_FILE.touch()
     found = Mock(VersionStore)
     found.read_volume.return_value, found.list_snapshots.return_value = volume(use(50)), ([], [])
@@ -64,14 +65,14 @@ def store(tmp_path, monkeypatch):
 def turn(one, monkeypatch):
     """Runs the guard's loop once, and returns its report."""
     places.CHANGED_FILE.touch()
-    monkeypatch.setattr(guard.Guard, "_pause_seconds", Mock(side_effect=SystemExit))
+    monkeypatch.setattr(guard.PoolGuard, "_pause_seconds", Mock(side_effect=SystemExit))
     with pytest.raises(SystemExit):
         one.run()
     return json.loads(places.REPORT_FILE.read_text().partition(" ")[2])
 
 
 def test_a_failed_deletion_is_no_alarm_once_the_pool_has_room(store, monkeypatch):
-    one = guard.Guard(SETTINGS, ONE, store)
+    one = guard.PoolGuard(SETTINGS, ONE, store)
     store.read_volume.return_value, store.active_versions.return_value = volume(use(8)), [1, 2]
     store.release.side_effect = NodeError("busy")
     assert turn(one, monkeypatch)["own_failure"] == "busy"
@@ -80,7 +81,7 @@ def test_a_failed_deletion_is_no_alarm_once_the_pool_has_room(store, monkeypatch
 
 
 def test_a_failure_to_resume_devices_is_no_alarm_once_lvm_has_worked_again(store, monkeypatch):
-    one = guard.Guard(SETTINGS, ONE, store)
+    one = guard.PoolGuard(SETTINGS, ONE, store)
     places.LVM_LOCK_FILE.write_text("busy\n")
     store.resume_after_killed_lvm.side_effect = NodeError("gone")
     assert turn(one, monkeypatch)["own_failure"] == "gone"
@@ -92,14 +93,16 @@ def test_lost_versions_are_reported_with_a_full_root_file_system(store, monkeypa
     for path in (places.LOST_FILE, places.STOPPED_FILE):
         path.with_name(f".{path.name}.new").mkdir()  # so that it cannot be written
     store.read_volume.return_value, store.active_versions.return_value = volume(use(0.5)), [int(time.time())]
-    said = turn(guard.Guard(evolve(SETTINGS, rules=VersionsSection(when_full="stop-writes")), ONE, store), monkeypatch)
+    said = turn(
+        guard.PoolGuard(evolve(SETTINGS, rules=VersionsSection(when_full="stop-writes")), ONE, store), monkeypatch
+    )
     assert said["lost_at"] is not None
     assert said["own_failure"].startswith("writes cannot be stopped")
 
 
 def test_a_version_whose_time_could_not_be_noted_is_not_taken_again(store, monkeypatch):
     monkeypatch.setattr(guard.time, "time", lambda: NOW + 600)
-    one = guard.Guard(SETTINGS, ONE, store)
+    one = guard.PoolGuard(SETTINGS, ONE, store)
     store.mounted_versions.return_value = [NEWEST, NOW + 365 * DAY]
     assert one._is_due()
     store.mounted_versions.return_value = [NEWEST, NOW, NOW + 365 * DAY]
@@ -109,14 +112,14 @@ def test_a_version_whose_time_could_not_be_noted_is_not_taken_again(store, monke
 def test_an_export_whose_name_is_not_utf8_does_not_end_the_guard(store, monkeypatch):
     writers.EXPORT_TABLE.write_bytes(b"/other/b\xfcro\t*(rw)\n/files/a\t*(rw)\n")
     writers.note_stop(OTHER)
-    assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
+    assert turn(guard.PoolGuard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
     writers.run.assert_called_once_with("exportfs", "-i", "-o", "ro", "*:/files/a")
 
 
 def test_a_version_that_cannot_be_read_does_not_keep_others_from_expiring(store, monkeypatch):
     store.list_snapshots.return_value, store.active_versions.return_value = ([1, 2, 3], []), [1, 2, 3]
     store.mount.side_effect = OSError(errno.EIO, "Input/output error")
-    assert "Input/output" in turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"]
+    assert "Input/output" in turn(guard.PoolGuard(SETTINGS, ONE, store), monkeypatch)["own_failure"]
     assert store.mount.call_count == 2
     store.remove.assert_called_once_with(2)
 
@@ -126,8 +129,55 @@ def test_a_broken_pool_loses_no_version_and_keeps_no_client_from_writing(store, 
     store.read_volume.return_value, store.active_versions.return_value = pool and volume(pool), [1, 2]
     store.list_snapshots.side_effect = store.release.side_effect = NodeError("the disk is gone")
     assert on_node.Commands(SETTINGS, store).make_room() == []
-    assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["stopped_by"] == ""
+    assert turn(guard.PoolGuard(SETTINGS, ONE, store), monkeypatch)["stopped_by"] == ""
     store.release.assert_not_called()
+
+
+def stops_and_releases(monkeypatch):
+    """Returns for each turn the states that it passes, whether the stop is recorded, and smbd's reloads until then."""
+    reloads, choices, seen = Mock(), Mock(wraps=write_stop.choose_row), []
+    monkeypatch.setattr(writers, "reload_shares", reloads)
+    monkeypatch.setattr(write_stop, "choose_row", choices)
+    stop = write_stop.WriteStop(SETTINGS, ONE, Mock())
+
+    def turn_after(change, *, is_pool_full=False):
+        change()
+        choices.reset_mock()
+        stop.turn(0, is_pool_full=is_pool_full)
+        passed = [one.args[1].value for one in choices.call_args_list]
+        seen.append((" ".join(passed), bool(writers.stopped_by()), reloads.call_count))
+
+    def release():
+        places.STOPPED_FILE.unlink(missing_ok=True)
+
+    turn_after(release)
+    turn_after(release, is_pool_full=True)
+    turn_after(lambda: None)  # a stop outlasts its cause
+    turn_after(release)
+    reloads.side_effect = NodeError("smbd does not answer")
+    turn_after(lambda: writers.note_stop(OTHER))  # as after a restart of the guard
+    turn_after(release)
+    return seen
+
+
+STOPS_AND_RELEASES = [
+    ("Allowed", False, 0),
+    ("Allowed Stopping", True, 1),
+    ("Stopped", True, 1),
+    ("Stopped Allowed", False, 1),
+    ("Allowed Stopping", True, 2),
+    ("Stopping Allowed", False, 2),
+]
+
+
+def test_writes_stay_stopped_until_the_owner_allows_them(store, monkeypatch):
+    assert stops_and_releases(monkeypatch) == STOPS_AND_RELEASES
+
+
+@pytest.mark.parametrize(("row", "wrong"), [(row, one) for row in TABLE for one in Writes if one is not row.target])
+def test_no_row_of_the_stop_could_lead_anywhere_else(store, monkeypatch, row, wrong):
+    monkeypatch.setattr(write_stop, "TABLE", tuple(evolve(one, target=wrong) if one is row else one for one in TABLE))
+    assert stops_and_releases(monkeypatch) != STOPS_AND_RELEASES
 
 
 def taken_at(monkeypatch, reports, **more):
@@ -182,10 +232,10 @@ def test_a_slip_in_the_owners_exports_does_not_keep_writes_stopped(store, monkey
 
 @pytest.mark.parametrize("was_active", [False, True])
 def test_only_a_volume_that_the_boot_left_inactive_is_activated_and_only_once(store, monkeypatch, was_active):
-    monkeypatch.setattr(guard.Job, "start", lambda job, work: job.is_free and job._run(work))
+    monkeypatch.setattr(guard.BackgroundWork, "start", lambda job, work: job.is_free and job._run(work))
     monkeypatch.setattr(guard, "ACTIVATION_SECONDS", 0)
     monkeypatch.setattr(guard, "write_lvm_settings", Mock())
-    one = guard.Guard(SETTINGS, ONE, store)
+    one = guard.PoolGuard(SETTINGS, ONE, store)
     if was_active:
         turn(one, monkeypatch)
     store.read_volume.return_value, store.is_inactive.return_value = None, True
@@ -204,7 +254,7 @@ def test_an_expired_version_waits_for_writing_clients_for_a_day(store, monkeypat
     monkeypatch.setattr(guard.time, "time", lambda: first + age * HOUR)
     store.list_snapshots.return_value, store.active_versions.return_value = (versions, []), versions
     store.writes_per_second.return_value = writes
-    assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
+    assert turn(guard.PoolGuard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
     assert [call.args for call in store.remove.call_args_list] == [(first + 1,)] * is_deleted
     assert store.mount.call_count == 3 - is_deleted
 
@@ -212,7 +262,7 @@ def test_an_expired_version_waits_for_writing_clients_for_a_day(store, monkeypat
 def test_a_version_gives_way_without_a_stop_and_is_named(store, monkeypatch):
     at = int(time.time()) - HOUR
     store.read_volume.return_value, store.active_versions.return_value = volume(use(4)), [at]
-    said = turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)
+    said = turn(guard.PoolGuard(SETTINGS, ONE, store), monkeypatch)
     store.release.assert_called_once_with(at)
     assert (said["stopped_by"], said["lost_at"], [one[0] for one in said["gave_way"]]) == ("", None, [at])
 
@@ -222,14 +272,14 @@ def test_a_version_that_was_not_compared_stays_until_the_last_moment(store, monk
     store.active_versions.return_value = [int(time.time())]
     for free, deletions in ((4, 0), (0.5, 1)):
         store.read_volume.return_value = volume(use(free))
-        turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)
+        turn(guard.PoolGuard(SETTINGS, ONE, store), monkeypatch)
         assert store.release.call_count == deletions
 
 
 def test_clients_see_the_room_before_a_stop(store, monkeypatch):
     store.mounted_versions.return_value, store.read_volume.return_value = [int(time.time())], volume(use(20))
-    assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["writable_bytes"] is None
-    one = guard.Guard(evolve(SETTINGS, rules=VersionsSection(when_full="stop-writes")), ONE, store)
+    assert turn(guard.PoolGuard(SETTINGS, ONE, store), monkeypatch)["writable_bytes"] is None
+    one = guard.PoolGuard(evolve(SETTINGS, rules=VersionsSection(when_full="stop-writes")), ONE, store)
     for _ in range(2):
         assert turn(one, monkeypatch)["writable_bytes"] == 15 * GIB
     assert (places.ROOM_FILE.read_text(), one.protection.limits_room) == (f"{15 << 20}\n", True)
@@ -240,11 +290,11 @@ def test_no_version_expires_by_a_clock_that_is_in_doubt(store, monkeypatch, caus
     now = int(time.time())
     store.list_snapshots.return_value = [now - 3, now - 2, now - 1], []
     if cause == "jump":
-        one = guard.Guard(SETTINGS, ONE, store)
+        one = guard.PoolGuard(SETTINGS, ONE, store)
     monkeypatch.setattr(guard.time, "time", lambda: now + 365 * DAY)
     if cause == "told":
         guard.CLOCK_DOUBTED_FILE.touch()
-        one = guard.Guard(SETTINGS, ONE, store)
+        one = guard.PoolGuard(SETTINGS, ONE, store)
     assert turn(one, monkeypatch)["own_failure"] == ""
     store.remove.assert_not_called()
 
@@ -252,12 +302,12 @@ def test_no_version_expires_by_a_clock_that_is_in_doubt(store, monkeypatch, caus
 def test_a_version_that_gives_way_while_it_is_mounted_is_no_fault(store, monkeypatch):
     store.list_snapshots.return_value, store.active_versions.return_value = ([1], []), [1]
     store.mount.side_effect, store.is_released.side_effect = NodeError("blkid: exit 2"), [False, True]
-    assert turn(guard.Guard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
+    assert turn(guard.PoolGuard(SETTINGS, ONE, store), monkeypatch)["own_failure"] == ""
     store.mount.assert_called_once_with(1, guard.place_to_mount)
 
 
 def test_a_pool_that_passes_discards_down_is_changed_and_a_failure_is_reported(store, monkeypatch):
-    one = guard.Guard(SETTINGS, ONE, store)
+    one = guard.PoolGuard(SETTINGS, ONE, store)
     turn(one, monkeypatch)
     store.keep_discards_in_pool.assert_not_called()
     store.passes_discards_down.return_value = True

@@ -149,7 +149,7 @@ def test_the_version_that_a_restore_takes_first_does_not_expire_the_one_to_resto
         listed = [AT - 7200, AT - 3600, AT, int(time.time())]
         store = Mock(list_snapshots=lambda: (listed, []), is_released=lambda _: False, active_versions=list)
         store.writes_per_second.return_value, store.mounted_versions = 0, list
-        guard.Guard(office.settings, "nas01", store)._tidy()
+        guard.PoolGuard(office.settings, "nas01", store)._tidy()
         return [call.args[0] for call in store.remove.call_args_list]
 
     assert removed_by_guard() == [AT - 3600, AT]

@@ -22,7 +22,7 @@ from orchestrator.subjects.ransomware.enforcer import Enforcer, Restrictions
 from orchestrator.subjects.ransomware.judge import Finding, Judge, Observations
 from orchestrator.subjects.ransomware.samples import read_sample
 from orchestrator.subjects.ransomware.watch import Reader
-from orchestrator.subjects.versions.background import Job, log
+from orchestrator.subjects.versions.background import BackgroundWork, log
 from orchestrator.subjects.versions.peer import run_on_peer
 from orchestrator.subjects.versions.places import whole_version
 from orchestrator.subjects.versions.settings import GuardSettings
@@ -68,11 +68,11 @@ class Protection:
     _changing: threading.RLock = Factory(threading.RLock)
     _told: tuple[list[Incident], Observations] = Factory(lambda: ([], Observations()))
     _told_at: float = 0.0
-    _recording: Job = Factory(lambda: Job(5))
-    _judging: Job = Factory(lambda: Job(5))
-    _enforcing: Job = Factory(lambda: Job(2))
-    _storing: Job = Factory(lambda: Job(2))
-    _telling: Job = Factory(lambda: Job(10))
+    _recording: BackgroundWork = Factory(lambda: BackgroundWork(5))
+    _judging: BackgroundWork = Factory(lambda: BackgroundWork(5))
+    _enforcing: BackgroundWork = Factory(lambda: BackgroundWork(2))
+    _storing: BackgroundWork = Factory(lambda: BackgroundWork(2))
+    _telling: BackgroundWork = Factory(lambda: BackgroundWork(10))
 
     @property
     def failure(self) -> str:

@@ -16,7 +16,7 @@ from orchestrator.subjects.ransomware import places
 from orchestrator.subjects.ransomware.compare import damage_up_to_alarm
 from orchestrator.subjects.ransomware.protection import Protection
 from orchestrator.subjects.versions.answers import NodeError
-from orchestrator.subjects.versions.background import Job
+from orchestrator.subjects.versions.background import BackgroundWork
 from orchestrator.subjects.versions.places import on_node_program, version_folder, whole_version
 from orchestrator.subjects.versions.store import mount_points, read_note, replace_file, run
 from states.subjects.ransomware.damage import ALARM_WEIGHT, LAST_CHANCE_WEIGHT, SURE
@@ -57,8 +57,8 @@ class VersionCheck:
 
     protection: Protection
     compared: Compared = Factory(Compared.read)
-    _comparing: Job = Factory(lambda: Job(600))
-    _sampling: Job = Factory(lambda: Job(1))
+    _comparing: BackgroundWork = Factory(lambda: BackgroundWork(600))
+    _sampling: BackgroundWork = Factory(lambda: BackgroundWork(1))
     _cleared_until: dict[int, float] = Factory(dict)
 
     @property

@@ -20,7 +20,7 @@ def log(text: str) -> None:
 
 
 @define
-class Job:
+class BackgroundWork:
     """Background work that runs in at most one thread at a time. After a failure it rests for `retry_seconds`."""
 
     retry_seconds: float

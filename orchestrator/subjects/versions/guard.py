@@ -9,7 +9,6 @@ import fcntl
 import json
 import math
 import os
-import shlex
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -23,11 +22,10 @@ from orchestrator.subjects.ransomware.protection import Protection
 from orchestrator.subjects.ransomware.version_check import VersionCheck
 from orchestrator.subjects.versions import places, room_records, writers
 from orchestrator.subjects.versions.answers import NodeError
-from orchestrator.subjects.versions.background import Job, log
+from orchestrator.subjects.versions.background import BackgroundWork, log
 from orchestrator.subjects.versions.backup_snapshot import backup_snapshot_time, end_backup
 from orchestrator.subjects.versions.hidden_exchange import HiddenExchange
 from orchestrator.subjects.versions.hiding import place_to_mount
-from orchestrator.subjects.versions.peer import run_on_peer
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.store import (
     ThinVolume,
@@ -38,16 +36,17 @@ from orchestrator.subjects.versions.store import (
     read_time,
     replace_file,
     run,
-    sync_paths,
     unwritten_bytes,
     write_lvm_settings,
 )
+from orchestrator.subjects.versions.write_stop import WriteStop
 from orchestrator.supervisor.systemd_notify import notify
 from orchestrator.text.node_records import RECORD_PATHS
 from states.model.when_full import WhenFull
 from states.subjects.ransomware.incident import kept_versions
 from states.subjects.versions.room import DAY_SECONDS, GuardAction, Room, Snapshots, choose_guard_action, writable_bytes
 from states.subjects.versions.schedule import QUIET_WRITES_PER_SECOND, expired_versions, is_due
+from states.subjects.versions.write_stop import Writes
 
 FASTEST_BYTES_PER_SECOND = 1 << 30
 LEAST_PAUSE_SECONDS, STOPPED_PAUSE_SECONDS, MOST_PAUSE_SECONDS = 0.1, 0.4, 1.0
@@ -61,7 +60,6 @@ ACTIVATION_SECONDS = 20.0
 """After its start, so that the boot has its own try first."""
 SECOND_NODE_SECONDS = 120.0
 """Where both nodes serve, the second one leaves a version to the first for so long."""
-MOST_CUT = 20
 JUMP_SECONDS = 3600.0
 """After a larger step of the clock, no version expires for a day."""
 CLOCK_DOUBTED_FILE = Path(RECORD_PATHS["CLOCK_DOUBTED_FILE"])
@@ -98,7 +96,7 @@ def version_wanted() -> int | None:
 
 
 @define
-class Guard:
+class PoolGuard:
     """The guard of one node's pool. `node`: the name of this node."""
 
     settings: GuardSettings
@@ -107,19 +105,16 @@ class Guard:
     protection: Protection = Factory(lambda self: Protection(self.settings, self.node), takes_self=True)
     check: VersionCheck = Factory(lambda self: VersionCheck(self.protection), takes_self=True)
     hidden: HiddenExchange = Factory(lambda self: HiddenExchange(self.settings, self.node), takes_self=True)
-    _releasing: Job = Factory(lambda: Job(1))
-    _resuming: Job = Factory(lambda: Job(5))
-    _closing_shares: Job = Factory(lambda: Job(2))
-    _closing_exports: Job = Factory(lambda: Job(1))
-    _telling: Job = Factory(lambda: Job(2))
-    _tidying: Job = Factory(lambda: Job(30))
-    _taking: Job = Factory(lambda: Job(300, rests_until=time.monotonic() + FIRST_TAKE_SECONDS))
-    _activating: Job = Factory(lambda: Job(math.inf, rests_until=time.monotonic() + ACTIVATION_SECONDS))
-    _keeping_discards: Job = Factory(lambda: Job(60))
+    write_stop: WriteStop = Factory(lambda self: WriteStop(self.settings, self.node, self.protection), takes_self=True)
+    _releasing: BackgroundWork = Factory(lambda: BackgroundWork(1))
+    _resuming: BackgroundWork = Factory(lambda: BackgroundWork(5))
+    _tidying: BackgroundWork = Factory(lambda: BackgroundWork(30))
+    _taking: BackgroundWork = Factory(lambda: BackgroundWork(300, rests_until=time.monotonic() + FIRST_TAKE_SECONDS))
+    _activating: BackgroundWork = Factory(
+        lambda: BackgroundWork(math.inf, rests_until=time.monotonic() + ACTIVATION_SECONDS)
+    )
+    _keeping_discards: BackgroundWork = Factory(lambda: BackgroundWork(60))
     _stop_failure: str = ""
-    _are_shares_closed: bool = False
-    _has_told: bool = False
-    _free_at_last_kill: int = -1
     _readings: deque[tuple[float, int]] = Factory(deque)  # a time, and the free bytes
     _bytes_per_second: float = 0.0
     _tidy_at: float = 0.0
@@ -128,7 +123,6 @@ class Guard:
     _lost_at: int | None = None
     _due_since: float = math.inf
     _writable_bytes: int | None = None
-    _cut: dict[str, str] = Factory(lambda: json.loads(read_note(places.CUT_FILE) or "{}"))
     _booted_at: float = Factory(lambda: time.time() - time.monotonic())
     _doubts_clock_until: float = 0.0
     _mounts: list[str] = Factory(lambda self: [one.real_path for one in self.settings.mounts], takes_self=True)
@@ -143,7 +137,8 @@ class Guard:
             volume = self.store.read_volume()
             self._measure_speed(volume)
             self._guard(volume)
-            if time.monotonic() >= self._report_at or places.CHANGED_FILE.exists() or self.protection.has_news:
+            has_news = places.CHANGED_FILE.exists() or self.protection.has_news or self.write_stop.has_news
+            if has_news or time.monotonic() >= self._report_at:
                 self._do_routine(volume)
             self.protection.turn()
             self.hidden.turn()
@@ -154,7 +149,7 @@ class Guard:
         writes are stopped the pause is fixed, because a restore needs the processor."""
         if volume is None:
             return MOST_PAUSE_SECONDS
-        if self._are_shares_closed:
+        if self.write_stop.state is Writes.STOPPED:
             return STOPPED_PAUSE_SECONDS
         seconds = volume.use.bytes_above(Room.SHORT) / FASTEST_BYTES_PER_SECOND
         return min(max(seconds, LEAST_PAUSE_SECONDS), MOST_PAUSE_SECONDS)
@@ -206,16 +201,14 @@ class Guard:
 
     def _guard(self, volume: ThinVolume | None) -> None:
         action = self._choose(volume)
-        stops = action.stop_writes
         if action.ends_backup:
             end_backup(self.settings.resource)
         if action.delete is not None:
             self._releasing.start(self._release_one)
         else:
             self._releasing.failure = ""
-        asked_by = self.node if stops else read_note(places.STOP_WANTED_FILE)
         try:
-            self._keep_writes_stopped(asked_by, volume)
+            self.write_stop.turn(volume.use.free_bytes if volume else 0, is_pool_full=action.stop_writes)
             if self._writable_bytes is not None and volume is not None:
                 self._writable_bytes = max(volume.use.bytes_above(Room.SHORT) - unwritten_bytes(), 0)
                 writers.show_room(self._writable_bytes)
@@ -223,38 +216,6 @@ class Guard:
             self._stop_failure = f"writes cannot be stopped: {error}"
         else:
             self._stop_failure = ""
-        if not stops:
-            self._has_told, self._telling.failure = False, ""
-        elif not self._has_told:
-            self._telling.start(self._tell_other_node)
-
-    def _keep_writes_stopped(self, asked_by: str, volume: ThinVolume | None) -> None:
-        if asked_by and not writers.stopped_by():
-            writers.note_stop(asked_by)
-            log(f"the clients' writes are stopped, because the pool of {asked_by} is nearly full")
-            self._are_shares_closed, self._report_at, self._free_at_last_kill = False, 0.0, -1
-            self._cut = {}
-        if asked_by:
-            places.STOP_WANTED_FILE.unlink(missing_ok=True)
-        elif not writers.stopped_by():
-            self._are_shares_closed = False
-            self._closing_shares.failure = self._closing_exports.failure = ""
-            return
-        mounts, free = self._mounts, volume.use.free_bytes if volume else 0
-        if free != self._free_at_last_kill or not self._are_shares_closed:
-            self._free_at_last_kill = free
-            self._note_cut(writers.end_writing_sessions(mounts))
-        if not self._are_shares_closed:
-            self._closing_shares.start(self._close_shares)
-        if writers.writable_exports(read_note(writers.EXPORT_TABLE), mounts):
-            self._closing_exports.start(lambda: writers.close_exports(mounts))
-
-    def _note_cut(self, paths: list[str]) -> None:
-        for path in (one for one in paths[:MOST_CUT] if len(self._cut) < MOST_CUT):
-            shown = self.protection.recorder.path_in_mount(path)
-            self._cut[shown], self._report_at = str(self.protection.judge.last_writer(shown) or ""), 0.0
-        if paths:
-            replace_file(places.CUT_FILE, json.dumps(self._cut))
 
     # -- every few seconds -----------------------------------------------------------------------------------------------
 
@@ -264,6 +225,7 @@ class Guard:
             places.CHANGED_FILE.unlink()
             self._tidy_at = 0.0
         self._report_at = now + REPORT_SECONDS
+        self.write_stop.has_news = False
         notify("WATCHDOG=1")
         self._show_protection_the_versions(volume)
         if read_note(places.LVM_LOCK_FILE):
@@ -285,12 +247,15 @@ class Guard:
         if volume is None and self.store.is_inactive():
             self._activating.start(self._activate_volume)
         else:
-            self._activating.failure, self._activating.rests_until = "", math.inf
+            self._activating.failure = ""
+            self._activating.rests_until = math.inf
         self._write_report(volume)
 
     def _show_protection_the_versions(self, volume: ThinVolume | None) -> None:
         protection, rules, versions = self.protection, self.settings.rules, self.store.mounted_versions()
-        protection.versions, protection.mounted, protection.has_news = versions, mount_points(), False
+        protection.versions = versions
+        protection.mounted = mount_points()
+        protection.has_news = False
         self.check.turn(versions)
         there, policy = self._snapshots(versions), WhenFull(rules.when_full)
         use = None if volume is None else volume.use
@@ -314,16 +279,7 @@ class Guard:
         return is_first or time.monotonic() - self._due_since >= SECOND_NODE_SECONDS
 
     def _write_report(self, volume: ThinVolume | None) -> None:
-        jobs = (
-            self._releasing,
-            self._resuming,
-            self._closing_shares,
-            self._closing_exports,
-            self._telling,
-            self._tidying,
-            self.hidden,
-            self._keeping_discards,
-        )
+        jobs = (self._releasing, self._resuming, self.write_stop, self._tidying, self.hidden, self._keeping_discards)
         failures = self._stop_failure, *(job.failure for job in jobs), self.protection.failure, self.check.failure
         standing = (evolve(one, touches=(), cut=(), examples=one.examples[:1]) for one in self.protection.incidents)
         report = {
@@ -343,7 +299,7 @@ class Guard:
             "hidden": self.hidden.digest,
             "gave_way": room_records.versions_that_gave_way(),
             "writable_bytes": self._writable_bytes,
-            "cut": self._cut if writers.stopped_by() else {},
+            "cut": self.write_stop.cut_files if writers.stopped_by() else {},
         }
         uptime = Path("/proc/uptime").read_text().partition(".")[0]
         try:
@@ -378,20 +334,6 @@ class Guard:
             if not has_expired:
                 room_records.note_gave_way(action.delete, time.time())
         places.CHANGED_FILE.touch()
-
-    def _close_shares(self) -> None:
-        writers.reload_shares(self._mounts)
-        self._are_shares_closed, self._free_at_last_kill = True, -1
-        sync_paths(places.STOPPED_FILE, places.STOPPED_FILE.parent)
-
-    def _tell_other_node(self) -> None:
-        """Ask the other node to stop writes, because its clients write to this pool, too, and it may take over."""
-        new = f"{places.STOP_WANTED_FILE}.new"
-        script = (
-            f"mkdir -p {places.NOTES_DIR} && echo {shlex.quote(self.node)} >{new} && mv {new} {places.STOP_WANTED_FILE}"
-        )
-        run_on_peer(self.settings, self.node, script)
-        self._has_told = True
 
     @changing_versions()
     def _tidy(self) -> None:

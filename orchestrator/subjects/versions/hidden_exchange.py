@@ -10,7 +10,7 @@ from attrs import Factory, define
 
 from orchestrator.subjects.versions import hiding, places
 from orchestrator.subjects.versions.answers import NodeError
-from orchestrator.subjects.versions.background import Job
+from orchestrator.subjects.versions.background import BackgroundWork
 from orchestrator.subjects.versions.peer import run_on_peer
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.store import read_note
@@ -26,8 +26,8 @@ class HiddenExchange:
 
     settings: GuardSettings
     node: str
-    _covering: Job = Factory(lambda: Job(30))
-    _comparing: Job = Factory(lambda: Job(RETRY_SECONDS))
+    _covering: BackgroundWork = Factory(lambda: BackgroundWork(30))
+    _comparing: BackgroundWork = Factory(lambda: BackgroundWork(RETRY_SECONDS))
     _compared: str | None = None
 
     @property

@@ -202,10 +202,10 @@ def main(word: str, request: str = "{}") -> int:
     """Run the guard or one command, and return the exit code."""
     settings, store = open_store()
     if word == "guard":
-        from orchestrator.subjects.versions.guard import Guard  # a command must not wait for it
+        from orchestrator.subjects.versions.guard import PoolGuard  # a command must not wait for it
 
         places.LVM_SETTINGS_FILE.unlink(missing_ok=True)
-        Guard(settings, os.uname().nodename, store).run()
+        PoolGuard(settings, os.uname().nodename, store).run()
     return answer(getattr(Commands(settings, store), word), request)
 
 
