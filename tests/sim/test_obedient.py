@@ -46,6 +46,7 @@ def test_the_advice_leads_to_a_healthy_pair_or_to_a_decision(name):
         (BLOCKED, End.HEALTHY),
         (MOUNTED, End.DECISION),
         (DEAD, End.HEALTHY),
+        ("routine work, DRBD 8.4/new port", End.HEALTHY),  # the pair has no secret yet
         ("by hand with a missing handler, DRBD 9/power cut on the first node, is over", End.HEALTHY),
         ("situation/v9-diverged-older-wrote", End.DECISION),
     ],

@@ -11,7 +11,7 @@ from attrs import define, field, frozen
 
 from orchestrator.config import Config
 from orchestrator.drbd.definitions.checksum_line import is_unchanged
-from orchestrator.drbd.definitions.parse_dump import Option, parse_definitions
+from orchestrator.drbd.definitions.parse_dump import DefinedResource, Option, parse_definitions
 from orchestrator.durable_files import write_atomically
 from orchestrator.node_call import call_node, complaint_of, output_of
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
@@ -28,12 +28,13 @@ LATER_ANSWER_SECONDS = 1.0
 @frozen
 class ResourceInForce:
     """One node's definition of a resource. `is_ours`: `orchestrate` wrote it. `is_edited`: its checksum does not fit.
-    `connections`: their states, as `drbdadm cstate` names them."""
+    `connections`: their states, as `drbdadm cstate` names them. `endpoints`: the address and port of each node."""
 
     options: Mapping[Option, str] = field(repr=False)
     is_ours: bool
     is_edited: bool
     connections: frozenset[str]
+    endpoints: frozenset[str]
 
     @property
     def is_at_rest(self) -> bool:
@@ -68,6 +69,11 @@ class NodesInForce:
         return [one.resources[resource] for one in self.answers.values() if resource in one.resources]
 
 
+def endpoints_of(defined: DefinedResource) -> frozenset[str]:
+    """Return each address of a definition, with its port."""
+    return frozenset(address for host in defined.hosts for address in host.addresses)
+
+
 def parse_node_in_force(config: Config, text: str) -> NodeInForce:
     """Read a node's answer. The resource's own file counts if drbdadm cannot read its files."""
     said, resources = OutputSections.parse(text), {}
@@ -77,7 +83,9 @@ def parse_node_in_force(config: Config, text: str) -> NodeInForce:
         for one in parse_definitions(file if is_ours else dump or file):
             if one.name == name:
                 connections = frozenset(states.split())
-                resources[name] = ResourceInForce(one.options, is_ours, not is_unchanged(file), connections)
+                resources[name] = ResourceInForce(
+                    one.options, is_ours, not is_unchanged(file), connections, endpoints_of(one)
+                )
     return NodeInForce(said.get("shares") or "", resources, said.get("exports") or "", said.get("nfs-settings") or "")
 
 

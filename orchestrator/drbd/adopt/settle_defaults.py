@@ -19,10 +19,13 @@ from orchestrator.config.export import ONLY_NFS4_LINE, SUBTREE_CHECK, checks_sub
 from orchestrator.config.safe_defaults import without_defaults
 from orchestrator.config.sections import FREEZE, replication_address
 from orchestrator.config.share import USUAL_ADMINS
-from orchestrator.drbd.adopt.in_force import NodeInForce, NodesInForce
+from orchestrator.drbd.adopt.in_force import NodeInForce, NodesInForce, ResourceInForce, endpoints_of
 from orchestrator.drbd.definitions.compare_with_config import KEYS, SECRET, VERIFY_ALG
+from orchestrator.drbd.definitions.parse_dump import parse_definitions
+from orchestrator.drbd.files import render_resource_file
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, parse_ini_sections
 from orchestrator.text.write_toml import toml_key
+from states.model.facts import DrbdGeneration
 from states.model.goal import Refused
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import APPLY_CONFIG, UP, advise_edit
@@ -102,6 +105,7 @@ def with_connection_defaults(config: Config, nodes: NodesInForce, new_secret: st
     for name in _own_resources(config):
         defined = nodes.definitions_of(name)
         follow = all(one.is_ours and not one.is_edited and one.is_at_rest for one in defined)
+        follow = follow and not _changes_endpoints(config, name, defined)
         can_add = follow and nodes.answers.keys() == set(config.node_names)
         for option, default in ((SECRET, new_secret), (VERIFY_ALG, USUAL_VERIFY_ALG)):
             if KEYS[option] not in config.given.get(name, ()) and not getattr(resources[name], KEYS[option]):
@@ -109,6 +113,14 @@ def with_connection_defaults(config: Config, nodes: NodesInForce, new_secret: st
                 value = next(found, default if can_add else "")
                 resources[name] = evolve(resources[name], **{KEYS[option]: value})  # type: ignore[arg-type]  # both are text
     return evolve(config, resource=resources)
+
+
+def _changes_endpoints(config: Config, name: str, defined: list[ResourceInForce]) -> bool:
+    """drbdadm finds a running connection by the addresses in the file, so it cannot change one that gets others."""
+    if not defined:
+        return False
+    (wanted,) = parse_definitions(render_resource_file(config, name, DrbdGeneration.V9))
+    return any(one.endpoints != endpoints_of(wanted) for one in defined)
 
 
 def _own_resources(config: Config) -> list[str]:
