@@ -215,7 +215,7 @@ def _refuse_lone_start_on_stale_data(asked: RuleContext) -> Found:
     this side last heard."""
     side, start_the_other = asked.own_side, stale_copy.advise_starting_newer_node(asked.peer_side.node)
     if asked.step.kind is Action.PROMOTE_ALONE and side.disk not in (DiskState.UP_TO_DATE, DiskState.CONSISTENT):
-        return f"its disk is {side.disk.value}, so its data may be old", start_the_other
+        return f"the disk of {side.node} is {side.disk.value}, so its data may be old", start_the_other
     if side.identifiers is None:
         return "its generation identifiers could not be read", LOOK_AGAIN
     ledger = _without_forgotten_generations(asked, _ledger_with_fresh_peer_uuids(asked))
@@ -225,7 +225,7 @@ def _refuse_lone_start_on_stale_data(asked: RuleContext) -> Found:
         stale = f"{asked.peer_side.node} has data that {side.node} does not have"
     if stale is None and is_outdated_or_inconsistent(side):
         whole = side.disk is DiskState.OUTDATED or MetadataFlag.CONSISTENT in side.identifiers.flags
-        stale = f"its disk is {'Outdated' if whole else 'Inconsistent'}, so its data may be old"
+        stale = f"the disk of {side.node} is {'Outdated' if whole else 'Inconsistent'}, so its data may be old"
     return None if stale is None else (stale, start_the_other)
 
 
