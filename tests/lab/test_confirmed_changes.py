@@ -46,8 +46,9 @@ SET_POSIX_ACL = (
 )
 SET_ACL = (
     f"case $share in nfs3) {SET_POSIX_ACL} ;; nfs4) chmod o= old ;; "
-    "*) smbcacls //127.0.0.1/$share $folder/old -U anna%word --set ACL:anna:ALLOWED/0/FULL ;; esac"
+    "*) smbcacls //127.0.0.1/$share $folder/old -U anna%word --numeric --set ACL:S-1-22-1-$(id -u anna):0/0/0x1f01ff >&2 ;; esac"
 )
+"""It names no user, because an emulated node starts Samba's lookup too slowly for smbcacls."""
 WRITE = "case $share in nfs*) echo more >>old ;; *) { echo more >&3 && setsid -f sleep 3000 >/dev/null 2>&1; } 3>>old ;; esac"
 CHANGES = {  # what the client does, and what is true afterwards. `sleep` keeps the file open
     "write": (WRITE, "grep -q more old"),
