@@ -1,7 +1,7 @@
 """Stack profiles as data: the layers of a node, in the order they start, and what each of them needs.
 
 Adding a layer is adding a line here, a probe that says its state, and the commands that start and stop it
-(see docs/architecture.md). DRBD's own roles are no layer: they are the pair's machine (`resource`), and lines
+(see docs/internals/extending.md). DRBD's own roles are no layer: they are the pair's machine (`resource`), and lines
 here name them with `data`: the node's own side must be Primary and UpToDate.
 """
 

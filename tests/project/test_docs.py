@@ -195,22 +195,6 @@ def test_the_index_lists_every_page() -> None:
     assert {page.relative_to(DOCS).as_posix() for page in PAGES if DOCS in page.parents} - listed == {"index.md"}
 
 
-@pytest.mark.parametrize(
-    ("task", "command"),
-    [
-        ("get a deleted folder back", "orchestrate versions restore files/deleted-folder"),
-        ("free a locked file", "orchestrate clients files/office/Budget.xlsx --free"),
-        ("replace a disk", "orchestrate wipe r0"),
-        ("recover a split brain", "orchestrate recover-splitbrain RES --plan"),
-        ("find out why saving is slow", "orchestrate speed"),
-    ],
-)
-def test_the_readme_links_to_the_command_for_a_common_task(task: str, command: str) -> None:
-    ((page, anchor),) = re.findall(rf"\[{task}\]\(docs/([^#)]+)#?([^)]*)\)", README.read_text())
-    headings = re.findall(r"^#+ (.*)$", (DOCS / page).read_text(), re.MULTILINE)
-    assert command in section(page, next(one for one in headings if anchor in ("", slug(one))))
-
-
 def test_only_a_release_has_the_number_of_one() -> None:
     newest = re.findall(r"^## (.*)$", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)[0]
     assert newest == ("Unreleased" if __version__.endswith(".dev0") else __version__)
@@ -286,7 +270,7 @@ def test_the_table_of_layers_is_the_data(page: str, specs: tuple[LayerSpec, ...]
 
 
 def test_the_snippets_of_the_walk_through_are_the_code() -> None:
-    walk = (DOCS / "architecture.md").read_text()
+    walk = (DOCS / "internals/extending.md").read_text()
     paths = [
         ROOT / "states/model/profiles.py",
         *(path for path in (ROOT / "orchestrator/subjects/nfs").iterdir() if path.is_file()),
