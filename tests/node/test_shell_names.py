@@ -31,7 +31,7 @@ PROGRAMS = {
     "save": node_commands_for_saving.FUNCTIONS,
     "health checks": FILES["node/load.sh"] + FILES["subjects/service/health_checks.sh"],
 }
-ONLY_IN_PROGRAMS = r"/handler[/.]|rhcs/fence|/follow/|snapshots/view|recovery/(files|save)|health_checks"
+ONLY_IN_PROGRAMS = r"/handler[/.]|rhcs/fence|/follow/|snapshots/view|splitbrain/(files|save)|health_checks"
 LOOKS_AND_STEPS = [name for name in FILES if not re.search(ONLY_IN_PROGRAMS, name)]
 """Any of these may be sent together."""
 REPLACED_FOR_RHCS = {"running", "look_stack", "pv_rows", "lv_rows", "pvs_of", "service", "create_vg", "create_lv"}

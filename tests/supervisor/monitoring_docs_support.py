@@ -10,7 +10,7 @@ from states.subjects.symptoms.problems import ALARM_KINDS
 ROOT = Path(__file__).parents[2]
 ONLY_FOR_CHECK = re.compile(
     r"cli/check|probes/(?!probe_alarms)|_findings|boot_|client_access|corosync_token|fence_handler_limits|drift/|symptoms/|comparison/|domain/"
-    r"|connections/|shares/|discovery/|gfs2_cache/|preparation/"
+    r"|connections/|shares/|discovery/|gfs2/|preparation/"
 )
 WEAK_SET_UPS = {
     "default-not-in-force",
