@@ -24,22 +24,7 @@ COMMANDS_PAGE = "commands"
 DEFINING_PAGES, DEFINING_COLUMNS = (GLOSSARY_PAGE, "configuration"), ("**alarm**", "**layer**")
 LINK = re.compile(r"\[((?:[^\[\]]|\[[^\[\]]*\])+)\]\(([^)]*)\)")
 
-WORDS_OF_NEWCOMERS = {
-    "tutorial-debian": ("tutorial", "getting started"),
-    "choosing": ("failover", "fail-over", "takeover", "ha"),
-    "two-servers": ("ticket",),
-    "changing": ("what-runs",),
-    "replacing-a-disk": ("replace disk", "replace a disk", "disk failed", "new disk"),
-    "witness": ("witness", "qdevice"),
-    "users": ("users", "samba users", "passwords"),
-    "active-directory": ("active directory", "ad", "kerberos"),
-    "services": ("vip", "virtual ip", "floating ip"),
-    "backup": ("backup", "backups", "restore"),
-    "versions": ("previous versions", "snapshots", "undelete"),
-    "shares": ("smb", "cifs", "permissions"),
-    "a-node-has-failed": ("emergency", "server down", "node failed"),
-}
-"""The page or part that comes first for these words."""
+FILLER_WORDS = frozenset({"a", "an", "the", "is", "my", "how", "to", "do", "i"})
 
 STATES = re.compile(r"(?<!\S)(?:cs|ro|ds|(?:peer-)?(?:role|disk)|connection|replication):([A-Za-z/]+)")
 """The states in a line of /proc/drbd or of `drbdadm status`."""
@@ -71,6 +56,12 @@ def read_topic_aliases() -> dict[str, str]:
     return tomllib.loads(Path(__file__).with_name("topic_aliases.toml").read_text("utf-8"))
 
 
+@cache
+def read_owners_words() -> dict[str, list[str]]:
+    """The words of each place in owners_words.toml."""
+    return tomllib.loads(Path(__file__).with_name("owners_words.toml").read_text("utf-8"))
+
+
 def find_page_or_part(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
     """The page with this name or path, or the section that has this short name. Empty if there is neither."""
     name = topic.lower().removeprefix("docs/").removesuffix(".md")
@@ -95,15 +86,20 @@ def read_attached_file(name: str) -> str | None:
 
 
 def search_manual(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
-    """Search the manual for a topic. A newcomer's word gives its page, and then the rows that define the word. For any
-    other topic, see `_search_pages`."""
-    word = " ".join(topic.lower().split())
-    for page in (name for name, words in WORDS_OF_NEWCOMERS.items() if word in words):
-        places = [place for name in sorted(known) for place in _cached_page_entries(name, known[name])]
-        return *find_page_or_part(page, known), *(
-            one.found for one in _entries_with_name(word, places) if one.is_definition
-        )
-    return _search_pages(topic, known)
+    """Search the manual for a topic. An owner's own words give the place of their task, and then the rows that define
+    them. For any other topic, see `_search_pages`. If that finds nothing, an owner's words may be a part of the topic."""
+    asked = _telling_words(topic)
+    tasks = [(_telling_words(one), place) for place, phrases in read_owners_words().items() for one in phrases]
+    if place := next((place for words, place in tasks if words == asked), ""):
+        entries = [entry for name in sorted(known) for entry in _cached_page_entries(name, known[name])]
+        defining = (one.found for one in _entries_with_name(" ".join(topic.split()), entries) if one.is_definition)
+        return *_excerpt_at(place, known), *defining
+    mentioned = dict.fromkeys(place for words, place in tasks if len(words) > 1 and words <= asked)
+    return _search_pages(topic, known) or tuple(one for place in mentioned for one in _excerpt_at(place, known))
+
+
+def _telling_words(text: str) -> frozenset[str]:
+    return frozenset(text.lower().rstrip("?").split()) - FILLER_WORDS
 
 
 def _search_pages(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:

@@ -20,12 +20,11 @@ from fixtures.situations import Situation, situations
 from orchestrator.cli import COMMANDS, cli
 from orchestrator.cli.explain import render_excerpts
 from orchestrator.documentation_search import (
-    WORDS_OF_NEWCOMERS,
     ManualExcerpt,
-    find_page_or_part,
     page_paths,
     page_titles,
     read_manual_pages,
+    read_owners_words,
     read_topic_aliases,
     search_manual,
 )
@@ -357,10 +356,22 @@ def test_without_a_topic_the_pages_are_listed() -> None:
     assert "explain" in COMMANDS
 
 
-@pytest.mark.parametrize(("page", "words"), WORDS_OF_NEWCOMERS.items())
-def test_the_word_of_a_newcomer_opens_its_page(page, words):
-    (wanted,) = find_page_or_part(page, read_manual_pages())
-    assert {search_manual(word.upper(), read_manual_pages())[0] for word in words} == {wanted}
+@pytest.mark.parametrize(("place", "words"), read_owners_words().items())
+def test_the_words_of_an_owner_open_their_place(place, words):
+    firsts = (search_manual(word.upper(), read_manual_pages())[0] for word in words)
+    assert {f"{one.page}#{one.heading}".rstrip("#") for one in firsts} == {place}
+
+
+@pytest.mark.parametrize(
+    ("question", "page"),
+    [
+        ("How do I replace a disk?", "replacing-a-disk"),
+        ("the disk is full", "everyday"),
+        ("anna forgot her password", "users"),
+    ],
+)
+def test_so_does_a_sentence_with_those_words(question, page):
+    assert search_manual(question, read_manual_pages())[0].page == page
 
 
 def test_the_name_of_a_page_gives_it_once_and_nothing_of_the_internals():
