@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import ast
 import json
 import subprocess
-import sys
 from contextlib import redirect_stdout
 from functools import partial
-from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
 
@@ -23,26 +20,17 @@ from orchestrator.subjects.backup import command as cli
 from orchestrator.subjects.backup import start as starting
 from orchestrator.subjects.backup.command import stop_backup
 from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups
-from orchestrator.subjects.backup.on_node import loader
 from orchestrator.subjects.backup.on_node.job import unit_settings
 from orchestrator.subjects.backup.sheet import SheetTrial
 from orchestrator.transport import CommandExited
 from states.subjects.backup.record import BackupRecord, GoodBackup, GoodTrial, JobOnNode, Stage
 
 
-def test_each_module_is_sent_and_has_the_syntax_of_python_3_7():
-    paths = list(Path(loader.__file__).parent.glob("[a-z]*.py"))
-    sent = {name for name in (*loader.MODULES, *loader.FILE_MODULES) if name.startswith(loader.PACKAGE)}
-    assert {f"{loader.PACKAGE}.{one.stem}" for one in paths if one.stem != "loader"} == sent
-    for path in paths:
-        is_about_files = f"{loader.PACKAGE}.{path.stem}" in loader.FILE_MODULES
-        ast.parse(path.read_text(), feature_version=(3, 9 if is_about_files else 7))
-
-
 def test_a_call_needs_only_a_bare_python(tmp_path):
     async def run(command):
-        argv = (sys.executable, *command.argv[1:])
-        done = await anyio.run_process(argv, input=command.stdin, cwd=tmp_path, stderr=subprocess.STDOUT, check=False)
+        done = await anyio.run_process(
+            command.argv, input=command.stdin, cwd=tmp_path, stderr=subprocess.STDOUT, check=False
+        )
         return CommandExited(done.returncode, done.stdout, done.stdout)
 
     nodes, record = BackupNodes(SimpleNamespace(run=run), BackupSection()), BackupRecord(7).to_json()

@@ -5,8 +5,6 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Iterable, Mapping
-from functools import cache
-from pathlib import Path
 from typing import Any
 
 from attrs import evolve, frozen
@@ -15,8 +13,8 @@ from orchestrator.config import Config
 from orchestrator.config.backup import BackupSection
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.node_call import ask_each, output_of, run_program, task_if_gone
+from orchestrator.node_program import node_program_argv
 from orchestrator.remote_command import CommandEffect, builtin_command
-from orchestrator.subjects.backup.on_node.loader import FILE_MODULES, MODULES, PACKAGE
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -46,7 +44,7 @@ FILE_JOB_DIR = f"{RECORD_PATHS['BACKUP_JOB_DIR']}.files"
 """A restore of single files has a folder of its own, so that it need not wait for a backup."""
 STATE_SCRIPT = read_scripts("subjects/backup/state.sh")
 SHOW_BACKUPS, SHOW_FILE_JOB = f"{STATE_SCRIPT}\nshow_backups", f"{STATE_SCRIPT}\nshow_backup_job {FILE_JOB_DIR}"
-LOADER = f"{PACKAGE}.loader"
+ON_NODE = "orchestrator.subjects.backup.on_node"
 CALL_SECONDS = 900.0
 """A node without a cache has to fetch the index of the repository."""
 
@@ -84,11 +82,6 @@ class KnownBackups:
         return without_stale_failure(self.record, self.lost)
 
 
-@cache
-def _source(module: str) -> str:
-    return (Path(__file__).parents[3] / f"{module.replace('.', '/')}.py").read_text("utf-8")
-
-
 @frozen
 class BackupNodes:
     """The nodes of a pair, and its repository."""
@@ -113,7 +106,6 @@ class BackupNodes:
         request = {
             "call": call,
             "node": node,
-            "modules": {name: _source(name) for name in (*MODULES, *(FILE_MODULES if about_files else ()))},
             "environment": {**self.section.environment, **access},
             "secrets": self.section.secrets,
             "signs": {"full": SIGNS[Cause.FULL], "missing": SIGNS[Cause.MISSING]},
@@ -123,9 +115,9 @@ class BackupNodes:
             "last_folder": RECORD_PATHS["LAST_DIR"],
             **more,
         }
-        argv, stdin = ("python3", "-IS", "-X", "utf8", "-c", _source(LOADER)), json.dumps(request).encode()
+        argv = node_program_argv(f"{ON_NODE}.file_calls" if about_files else f"{ON_NODE}.calls")
         outcome = await run_program(
-            self.transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=limit, stdin=stdin
+            self.transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=limit, stdin=json.dumps(request)
         )
         if not isinstance(outcome, CommandExited) or outcome.code:
             code = NOT_FOUND if isinstance(outcome, CommandExited) and outcome.code == NOT_FOUND else 0
@@ -143,7 +135,6 @@ class BackupNodes:
             "the backup" if kind == "backup" else "the restore",
             "start_job",
             kind=kind,
-            loader=_source(LOADER),
             **more,
         )
         return state

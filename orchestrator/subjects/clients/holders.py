@@ -1,6 +1,6 @@
 """Who holds a file. Reads what smbstatus and the kernel's NFS server print.
 
-It also runs on a node as a single file, so it needs only Python 3.9 and its standard library.
+It also runs on a node, so it needs only Python 3.9 and its standard library.
 
 The tables of smbstatus are read, because `smbstatus --json` of Samba 4.22 aborts as long as any client has a file open
 with full access.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
@@ -11,42 +11,23 @@ import anyio
 
 from orchestrator.errors import failure
 from orchestrator.node_call import complaint_of, run_program, stream_program, task_after_failure
+from orchestrator.node_program import node_program_argv
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.printable import printable
-from orchestrator.text.read_shell_scripts import PACKAGE
 from orchestrator.transport import CommandExited, Outcome, Transport
 
 LIMIT_SECONDS, SILENCE_SECONDS = 7 * 86400.0, 900.0
-ON_NODE = "subjects/contents/on_node"
-COUNT_ROOM = (f"{ON_NODE}/walk", f"{ON_NODE}/count_room")
-FIND_UNFIT = (f"{ON_NODE}/walk", f"{ON_NODE}/find_unfit")
-RENAME = (*FIND_UNFIT, "subjects/clients/holders", f"{ON_NODE}/rename")
-"""Each program after the modules that it imports."""
-LOADER = """
-import json, sys, types
-for name, source in zip(sys.argv[2::2], sys.argv[3::2]):
-    module = sys.modules[name] = types.ModuleType(name)
-    exec(compile(source, name, "exec"), vars(module))
-try:
-    print(json.dumps({"result": module.run(**json.loads(sys.argv[1] or sys.stdin.read()))}))
-except Exception as error:
-    sys.exit(str(error) or repr(error))
-"""
-PYTHON = ("python3", "-I", "-X", "utf8", "-c", LOADER)
+CALLS = "orchestrator.subjects.contents.on_node.calls"
+COUNT_ROOM, FIND_UNFIT, RENAME = "count_room", "find_unfit", "rename"
 IDLE = ("nice", "-n", "19", "ionice", "-t", "-c", "3")
 NOT_FOUND = 127
 
 
-def _sources(program: Sequence[str]) -> list[str]:
-    named = ((f"orchestrator.{one.replace('/', '.')}", (PACKAGE / f"{one}.py").read_text("utf-8")) for one in program)
-    return [word for pair in named for word in pair]
-
-
 async def read_on_node(
-    transport: Transport, node: str, program: Sequence[str], show: Callable[[int, int], None], **request: object
+    transport: Transport, node: str, program: str, show: Callable[[int, int], None], **request: object
 ) -> Any:
     """Run a program that only reads, behind the clients' work. Raises StepFailedError."""
-    argv = (*IDLE, *PYTHON, json.dumps(request), *_sources(program))
+    argv = (*IDLE, *node_program_argv(CALLS, program, json.dumps(request)))
     line, last = bytearray(), dict[str, Any]()
     with anyio.move_on_after(SILENCE_SECONDS) as silence:
         async with stream_program(transport, node, argv, CommandEffect.READ, LIMIT_SECONDS) as output:
@@ -65,9 +46,9 @@ async def read_on_node(
     return _result(node, "read the files", last, output.outcome)
 
 
-async def change_on_node(transport: Transport, node: str, what: str, program: Sequence[str], **request: object) -> Any:
+async def change_on_node(transport: Transport, node: str, what: str, program: str, **request: object) -> Any:
     """Run a program whose request may be large. Raises StepFailedError, which says that the node could not `what`."""
-    argv = (*PYTHON, "", *_sources(program))
+    argv = node_program_argv(CALLS, program)
     outcome = await run_program(
         transport, node, argv, effect=CommandEffect.IDEMPOTENT, limit=LIMIT_SECONDS, stdin=json.dumps(request)
     )

@@ -690,7 +690,3 @@ def main() -> None:
         sys.exit(str(error))
     except OSError as error:
         sys.exit(f"{request['mount']}: {error.strerror}")
-
-
-if __name__ == "__main__":
-    main()

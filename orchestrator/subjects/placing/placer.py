@@ -5,8 +5,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import cache
-from pathlib import Path
 from typing import Any
 
 from attrs import Factory, define, frozen
@@ -14,6 +12,7 @@ from attrs import Factory, define, frozen
 from orchestrator.config.share import HIDDEN_FOLDERS, STATE_FOLDER
 from orchestrator.errors import StepFailedError
 from orchestrator.node_call import run_program
+from orchestrator.node_program import node_program_argv
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.placing.files import FileKind, FileSource, Pieces, Placement, SourceFile
 from orchestrator.subjects.placing.on_node import Action, Reason
@@ -86,17 +85,13 @@ class Preview:
         return self.mount.free_inodes is not None and self.new_inodes > self.mount.free_inodes
 
 
-@cache
-def _program() -> str:
-    return Path(__file__).with_name("on_node.py").read_text("utf-8")
-
-
 async def _call(transport: Transport, node: str, request: dict[str, Any], data: bytes = b"") -> Any:
     """Run one request of `on_node.py` on a node, and return the answer. Raises StepFailedError."""
     read = sum(length for file in request.get("files", ()) for _, length in file["ranges"] * len(file["names"]))
     limit = CALL_SECONDS + 3 * read // SLOWEST_BYTES_PER_SECOND + len(data) // SLOWEST_LINK_BYTES_PER_SECOND
     effect = CommandEffect.READ if request["call"] in ("describe", "preview") else CommandEffect.IDEMPOTENT
-    argv, stdin = ("python3", "-IS", "-X", "utf8", "-c", _program()), json.dumps(request).encode() + b"\n" + data
+    argv = node_program_argv("orchestrator.subjects.placing.on_node")
+    stdin = json.dumps(request).encode() + b"\n" + data
     outcome = await run_program(transport, node, argv, effect=effect, limit=limit, stdin=stdin)
     if isinstance(outcome, CommandExited) and outcome.code == COMMAND_NOT_FOUND:
         raise StepFailedError(f"{node} has no python3.\n  Install Python 3.7 or later there. Then type the same again")

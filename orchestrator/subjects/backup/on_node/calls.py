@@ -115,9 +115,16 @@ CALLS: tuple[Callable[[dict[str, Any]], Any], ...] = (
 )
 
 
-def main(request: dict[str, Any], *, is_job: bool) -> None:
-    """Run the job, or run the call and print its answer. Called by `loader.py`."""
-    answer(request, CALLS, (Restore if request["kind"] == "restore" else Backup) if is_job else None)
+def main(job_file: str = "") -> None:
+    """Run the job whose request is in that file, or else the call on stdin."""
+    request = read_request(job_file)
+    answer(request, CALLS, (Restore if request["kind"] == "restore" else Backup) if job_file else None)
+
+
+def read_request(job_file: str) -> dict[str, Any]:
+    """Without a file, the request is on stdin."""
+    request: dict[str, Any] = json.loads(Path(job_file).read_text() if job_file else sys.stdin.read())
+    return request
 
 
 def answer(request: dict[str, Any], calls: Iterable[Callable[[dict[str, Any]], Any]], job: type[Job] | None) -> None:

@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from orchestrator.subjects.backup.on_node.calls import answer
+from orchestrator.subjects.backup.on_node.calls import answer, read_request
 from orchestrator.subjects.backup.on_node.comparison import Comparison
 from orchestrator.subjects.backup.on_node.fetch import FIRST_RESTIC_THAT_GOES_ON
 from orchestrator.subjects.backup.on_node.file_job import STAGING_FOLDER, FileRestore
@@ -77,9 +77,10 @@ def restore_result(request: dict[str, Any]) -> Any:
     return json.loads(read_word(Path(request["job_folder"], "result")) or "null")
 
 
-def main(request: dict[str, Any], *, is_job: bool) -> None:
-    """Run the job, or run the call and print its answer. Called by `loader.py`."""
+def main(job_file: str = "") -> None:
+    """Run the job whose request is in that file, or else the call on stdin."""
+    request = read_request(job_file)
     sys.setrecursionlimit(4 * DEEPEST_FOLDER)
     most_open = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_open, most_open))  # each folder on the way stays open
-    answer(request, (find_names, plan_restore, start_job, restore_result), FileRestore if is_job else None)
+    answer(request, (find_names, plan_restore, start_job, restore_result), FileRestore if job_file else None)

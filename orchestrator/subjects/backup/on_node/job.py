@@ -104,9 +104,10 @@ def start_job(request: dict[str, Any]) -> dict[str, Any]:
             raise JobError("start", "another backup or restore is running")
         for name in ("state", "settings", "trial", "result"):
             remove(folder / name)
-        replace_file(folder / "job.py", request["loader"].encode())
+        program, module = sys.argv[:2]  # the job is this same program
+        replace_file(folder / "job.pyz", Path(program).read_bytes())
         replace_file(folder / "request", json.dumps(request).encode())
-        argv = [sys.executable, "-IS", "-X", "utf8", str(folder / "job.py"), str(folder / "request")]
+        argv = [sys.executable, "-IS", "-X", "utf8", str(folder / "job.pyz"), module, str(folder / "request")]
         if Path("/run/systemd/system").is_dir():
             settings = unit_settings(request["kind"], run_tool("systemd-run", "--version"))
             unit = f"--unit=orchestrate-{request['kind']}-{int(time.time())}"

@@ -1,0 +1,43 @@
+"""Our Python for nodes that have nothing installed: one zip program, which each call brings along."""
+
+from __future__ import annotations
+
+import base64
+import io
+import tempfile
+import zipapp
+from functools import cache
+from pathlib import Path
+
+TOP = Path(__file__).parents[1]
+SOURCES = (
+    "orchestrator/subjects/backup/on_node/*.py",
+    "orchestrator/subjects/clients/holders.py",
+    "orchestrator/subjects/contents/on_node/*.py",
+    "orchestrator/subjects/placing/on_node.py",
+)
+"""These import only each other and the standard library."""
+MAIN = "import importlib, sys\nimportlib.import_module(sys.argv[1]).main(*sys.argv[2:])\n"
+START = """\
+file=$(mktemp /dev/shm/orchestrate.XXXXXX) && exec 3<"$file" 4>"$file" && rm "$file" || exit
+printf %s "$1" | base64 -d >&4 && shift && exec python3 -IS -X utf8 /proc/self/fd/3 "$@" 4>&-
+"""
+"""The program lies in memory and has no name, so it needs no room on a disk, and nothing stays behind."""
+
+
+@cache
+def _archive() -> bytes:
+    packed = io.BytesIO()
+    with tempfile.TemporaryDirectory() as folder:
+        for source in (one for pattern in SOURCES for one in TOP.glob(pattern)):
+            copy = Path(folder, source.relative_to(TOP))
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            copy.write_bytes(source.read_bytes())
+        Path(folder, "__main__.py").write_text(MAIN)
+        zipapp.create_archive(folder, packed, compressed=True)
+    return packed.getvalue()
+
+
+def node_program_argv(module: str, *words: str) -> tuple[str, ...]:
+    """Return the command that calls `main(*words)` of a module on a node. It exits with 127 without python3."""
+    return "sh", "-c", START, "sh", base64.b64encode(_archive()).decode(), module, *words

@@ -1,0 +1,33 @@
+"""The zip program that a call brings to a node."""
+
+import ast
+import shlex
+import subprocess
+import sys
+
+import pytest
+
+from orchestrator.node_program import SOURCES, TOP, node_program_argv
+
+PATHS = sorted(one for pattern in SOURCES for one in TOP.glob(pattern))
+MODULES = {".".join(one.relative_to(TOP).with_suffix("").parts) for one in PATHS}
+ABOUT_SINGLE_FILES = ("lookup", "comparison", "file_job", "file_calls", "holders")
+
+
+@pytest.mark.parametrize("path", PATHS, ids=lambda path: str(path.relative_to(TOP)))
+def test_a_module_needs_only_the_program_and_an_old_python(path):
+    needs_3_9 = path.stem in ABOUT_SINGLE_FILES or "contents" in path.parts
+    tree = ast.parse(path.read_text(), feature_version=(3, 9 if needs_3_9 else 7))
+    imported = {one.module for one in ast.walk(tree) if isinstance(one, ast.ImportFrom)}
+    imported |= {name.name for one in ast.walk(tree) if isinstance(one, ast.Import) for name in one.names}
+    assert {one for one in imported if one.partition(".")[0] not in sys.stdlib_module_names} <= MODULES
+
+
+def test_it_fits_into_one_argument_with_room_for_a_request():
+    assert len(shlex.join(node_program_argv("module"))) < 100 * 1024
+
+
+def test_a_module_gets_its_words_as_they_are(tmp_path):
+    argv = node_program_argv("orchestrator.subjects.contents.on_node.calls", "count_room", '{"$(no such) key": 1}')
+    done = subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (done.returncode, "$(no such) key" in done.stderr) == (1, True)
