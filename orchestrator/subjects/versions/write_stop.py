@@ -53,11 +53,11 @@ class WriteStop:
                 break
             if row.event == "close_shares":
                 self._end_writing_sessions()
-                self._closing_shares.start(partial(self._close_shares, row.target))
+                self._closing_shares.start(partial(self._close_shares, Writes(row.target)))
                 break
             if row.event == "record_stop":
                 self._record_stop(asked_by)
-            self.state = row.target
+            self.state = Writes(row.target)
         if asked_by:
             places.STOP_WANTED_FILE.unlink(missing_ok=True)
         if self.state is Writes.ALLOWED:
