@@ -29,6 +29,8 @@ from contextlib import closing, contextmanager, suppress
 from enum import Enum
 from typing import Any
 
+from orchestrator.subjects.placing.file_rights import FileRights, set_rights, unless_attribute_is_missing
+
 ACCESS_ACL, DEFAULT_ACL = "system.posix_acl_access", "system.posix_acl_default"
 GRANTING_ATTRIBUTES = (ACCESS_ACL, DEFAULT_ACL, "security.NTACL", "security.capability")
 ACL_HEADER, ACL_ENTRY = struct.pack("<I", 2), struct.Struct("<HHI")
@@ -155,16 +157,11 @@ class Rights:
 
     def apply(self, handle: int, *, owner_only: bool) -> None:
         """Give these rights to an open file or folder, and remove the rights that it has inherited."""
-        os.fchmod(handle, 0o700)  # without its ACL, the group would get the rights of the mask
-        os.fchown(handle, self.user, self.group)  # early, because it clears the set-ID bits and the capabilities
-        for name in GRANTING_ATTRIBUTES:
-            with unless_attribute_is_missing():
-                os.removexattr(handle, name)
-        for name, value in self.attributes.items():
-            if not (owner_only and name in GRANTING_ATTRIBUTES):
-                os.setxattr(handle, name, value)
-        is_folder = stat.S_ISDIR(os.fstat(handle).st_mode)
-        os.fchmod(handle, self.mode & (0o2700 if is_folder else 0o700) if owner_only else self.mode)
+        mode, attributes = self.mode, self.attributes
+        if owner_only:
+            mode &= 0o2700 if stat.S_ISDIR(os.fstat(handle).st_mode) else 0o700
+            attributes = {name: value for name, value in attributes.items() if name not in GRANTING_ATTRIBUTES}
+        set_rights(handle, FileRights(self.user, self.group, mode, attributes))
 
     def audience(self, bits: int) -> tuple[set[tuple[str, int]], set[tuple[str, int]]]:
         """The users and groups that have one of these permission bits, and those that an entry excludes."""
@@ -199,16 +196,6 @@ class Rights:
         allowed, excluded = self.audience(7)
         others = allowed - {("user", self.user)}
         return bool(others) and not folder.lets_pass(others, excluded)
-
-
-@contextmanager
-def unless_attribute_is_missing() -> Iterator[None]:
-    """Ignores that a file lacks the attribute, or that its file system has none of that kind."""
-    try:
-        yield
-    except OSError as error:
-        if error.errno not in (errno.ENODATA, errno.EOPNOTSUPP):
-            raise
 
 
 # -- contents ----------------------------------------------------------------------------------------------------------

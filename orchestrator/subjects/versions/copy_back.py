@@ -22,6 +22,7 @@ from typing import Protocol
 from attrs import Factory, define
 
 from orchestrator.config.share import HIDDEN_FOLDERS
+from orchestrator.subjects.placing.file_rights import read_rights, set_rights
 from orchestrator.subjects.placing.on_node import opened
 from orchestrator.subjects.versions.side_by_side import SideBySide
 
@@ -100,23 +101,9 @@ def status_of(folder: int | None, name: str) -> os.stat_result | None:
         return None
 
 
-def _rights(file: int) -> tuple[int, int, int, dict[str, bytes]]:
-    found = os.fstat(file)
-    attributes = {name: os.getxattr(file, name) for name in os.listxattr(file)}
-    return found.st_uid, found.st_gid, stat.S_IMODE(found.st_mode), attributes
-
-
 def _copy_rights(old: int, new: int) -> None:
-    user, group, mode, attributes = wanted = _rights(old)
-    if _rights(new) == wanted:
-        return
-    os.fchmod(new, 0o600)  # never wider than before or afterwards
-    os.fchown(new, user, group)
-    for name in set(os.listxattr(new)) - attributes.keys():
-        os.removexattr(new, name)
-    for name, value in attributes.items():
-        os.setxattr(new, name, value)
-    os.fchmod(new, mode)
+    if (wanted := read_rights(old)) != read_rights(new):
+        set_rights(new, wanted)
 
 
 def _differing_runs(old: int, now: int | None) -> Iterator[tuple[int, bytes]]:
@@ -337,7 +324,7 @@ class CopyBack:
             old = stack.enter_context(opened(old_name, READ | os.O_DIRECTORY, old_above))
             is_there = self.room is not None or not is_new
             folder = stack.enter_context(opened(name, READ | os.O_DIRECTORY, above)) if is_there else None
-            if folder is None or is_new or _rights(old) != _rights(folder):
+            if folder is None or is_new or read_rights(old) != read_rights(folder):
                 if not is_new:
                     self._before_overwriting()
                 if folder is not None and self.room is not None:
@@ -381,10 +368,10 @@ class CopyBack:
             if now is not None:
                 file = stack.enter_context(opened(names[-1], os.O_RDWR | READ if self.room else READ, above))
                 found = os.fstat(file)
-                is_alike = (was.st_size, was.st_mtime_ns, _rights(old)) == (
+                is_alike = (was.st_size, was.st_mtime_ns, read_rights(old)) == (
                     found.st_size,
                     found.st_mtime_ns,
-                    _rights(file),
+                    read_rights(file),
                 )
                 if is_alike and not any(_differing_runs(old, file)):
                     return

@@ -22,6 +22,7 @@ from orchestrator.subjects.backup.on_node.files import remove, replace_file, run
 from orchestrator.subjects.backup.on_node.job import Job
 from orchestrator.subjects.backup.on_node.lookup import as_listed, folders_along, names_in, path_of, status_of
 from orchestrator.subjects.clients.holders import FileHolders
+from orchestrator.subjects.placing.file_rights import FileRights, read_rights, set_rights, unless_attribute_is_missing
 from orchestrator.subjects.placing.on_node import (
     DEFAULT_ACL,
     FATAL_ERRORS,
@@ -29,7 +30,6 @@ from orchestrator.subjects.placing.on_node import (
     opened,
     read_range,
     rename_without_replacing,
-    unless_attribute_is_missing,
 )
 
 STAGING_FOLDER, TREE = "fetched", "tree"
@@ -93,21 +93,8 @@ class FileRestore(Job):
         return {"counts": +changes.counts, "listed": changes.listed, "written_bytes": compared.fetched_bytes}
 
 
-def _rights(file: int) -> tuple[int, int, int, dict[str, bytes]]:
-    found = os.fstat(file)
-    attributes = {name: os.getxattr(file, name) for name in os.listxattr(file) if name != "security.selinux"}
-    return found.st_uid, found.st_gid, stat.S_IMODE(found.st_mode), attributes
-
-
-def _copy_rights(source: int, folder: int) -> None:
-    user, group, mode, attributes = _rights(source)
-    os.fchmod(folder, 0o700)  # never wider than before or afterwards
-    os.fchown(folder, user, group)
-    for name in _rights(folder)[3].keys() - attributes.keys():
-        os.removexattr(folder, name)
-    for name, value in attributes.items():
-        os.setxattr(folder, name, value)
-    os.fchmod(folder, mode)
+def _rights(file: int) -> FileRights:
+    return read_rights(file, with_label=False)
 
 
 def _is_same(staged: int, staged_name: str, folder: int, name: str) -> bool:
@@ -175,7 +162,7 @@ class Placer:
                 with opened(staged_name, OPEN_FOLDER, staged) as ours, opened(name, OPEN_FOLDER, folder) as theirs:
                     if _rights(ours) != _rights(theirs):
                         self._require_as_planned(now)
-                        _copy_rights(ours, theirs)
+                        set_rights(theirs, _rights(ours))
                         self.changes.add(CHANGED, place)
                     self._place_entries(ours, theirs, place)
             elif not _is_same(staged, staged_name, folder, name):

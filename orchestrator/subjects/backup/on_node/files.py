@@ -14,6 +14,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from orchestrator.subjects.placing.file_rights import FileRights, set_rights
+
 STATE_FOLDER, LEFT_OUT = ".orchestrate", (".orchestrate", ".ctdb")
 PAIR_FILE, RESTORING_FILE, RESTORED_FILE = "backup-pair", "restoring", "restored"
 NOT_RESTORED_FILE = "not-restored"
@@ -104,12 +106,14 @@ def can_hold_attributes(folder: Path, original: Path) -> bool:
     return True
 
 
-def set_rights(path: Path, rights: dict[str, Any]) -> None:
-    """Give a file the rights that `rights_of` has returned."""
-    os.chown(path, rights["owner"], rights["group"])
-    for name, value in rights["attributes"].items():
-        os.setxattr(path, name, bytes.fromhex(value))
-    path.chmod(rights["mode"])
+def restore_rights(folder: Path, rights: dict[str, Any]) -> None:
+    """Give a folder the rights that `rights_of` has returned."""
+    attributes = {name: bytes.fromhex(value) for name, value in rights["attributes"].items()}
+    handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        set_rights(handle, FileRights(rights["owner"], rights["group"], rights["mode"], attributes))
+    finally:
+        os.close(handle)
 
 
 def own_entries(top: Path) -> list[Path]:

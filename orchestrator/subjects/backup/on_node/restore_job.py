@@ -28,9 +28,9 @@ from orchestrator.subjects.backup.on_node.files import (
     read_word,
     remove,
     replace_file,
+    restore_rights,
     run_tool,
     server_folder,
-    set_rights,
 )
 from orchestrator.subjects.backup.on_node.job import Job
 from orchestrator.subjects.backup.on_node.mounts import without_flushes
@@ -85,7 +85,7 @@ class Restore(Job):
                 done += backup["bytes"][name]
         finally:  # the owner may choose to serve what a damaged backup has given
             for name in manifest["tops"].keys() & mounts.keys():
-                set_rights(Path(mounts[name]), manifest["tops"][name])
+                restore_rights(Path(mounts[name]), manifest["tops"][name])
         run_tool("sync", "-f", *mounts.values())
         for folder in folders:
             replace_file(folder / RESTORED_FILE, backup["time"].encode())
