@@ -50,7 +50,7 @@ def equip(pair, vault):
 def pair(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("week")
     with (
-        blank_office(folder, "1G") as made,
+        blank_office(folder, "1G", memory=1500) as made,  # Linux 7.2 leaks memory with GFS2
         containers(folder, ["vault"], network=made.lab.network) as (vault,),
         pytest.MonkeyPatch.context() as patch,
     ):
