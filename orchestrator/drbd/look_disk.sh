@@ -177,7 +177,7 @@ had_before() { # DRBD FILE: this device has had its disk since before the file w
 	[ $made -gt 0 ] && [ "${since##* }" -lt $made ] 2>/dev/null
 }
 
-ours() { # HOLDER RESOURCE: a read-only device through which we save the blocks (recovery/save.sh): nothing can be written through it
+ours() { # HOLDER RESOURCE: a read-only device through which we save the blocks (splitbrain/save.sh): nothing can be written through it
 	[ -r "/sys/class/block/$1/dm/name" ] && read -r volume <"/sys/class/block/$1/dm/name" || return
 	case $volume in "orchestrate-save-$2" | "orchestrate-save-$2+"*) ;; *) return 1 ;; esac # each volume has one
 	[ -r "/sys/class/block/$1/ro" ] && read -r ro <"/sys/class/block/$1/ro" && [ "$ro" = 1 ]

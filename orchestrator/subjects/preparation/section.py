@@ -21,8 +21,8 @@ class PrepareSection:
     disks: dict[str, str] = Factory(dict)
     """If a node lacks the first resource's `disk`, `/dev/GROUP/NAME`, make that logical volume on this disk. **That
     overwrites the disk.** A disk with partitions or a signature is refused. The volume is as large as that of the other
-    node. On a new pair it takes four fifths of the smaller disk, or 99 % for a GFS2 without `[versions]`. With them, it lies
-    in a thin pool. Values: table: node to path."""
+    node. On a new pair it takes four fifths of the smaller disk, or 99 % for a GFS2 without `[versions]`. With
+    `[versions]`, the volume lies in a thin pool. Values: table: node to path."""
     sudo_without_password: bool | None = None
     """`true`: let the user of `[ssh]` run every command through `sudo` without a password, by a line in
     `/etc/sudoers.d/orchestrate`. [The nodes do not need that](../start/access.md#the-nodes-own-account). `false`: remove
