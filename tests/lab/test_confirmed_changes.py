@@ -136,10 +136,10 @@ def lost_at_power_cut(lab, disk, cases, last_change="true"):
     return {tuple(one.replace("/", "-").split("-")) for one in lost}
 
 
-def assert_only_the_control_loses(lost, kinds):
+def assert_only_the_control_loses(lost, kinds, names=NAMES):
     unflushed_by_linux = set(product(["nfs3"], kinds, ["acl"]))  # nfsd3_proc_setacl in fs/nfsd/nfs3acl.c
     assert {case for case in lost if case[0] in ("safe", *NFS_VERSIONS)} <= unflushed_by_linux
-    assert {("control", "gfs2", change) for change in NAMES} | {("control", kind, "acl") for kind in kinds} <= lost
+    assert {("control", "gfs2", change) for change in names} | {("control", kind, "acl") for kind in kinds} <= lost
 
 
 def test_a_power_cut_loses_nothing_that_a_safe_share_has_confirmed(tmp_path):
@@ -186,6 +186,6 @@ def test_the_same_holds_on_disks_that_lose_their_cache(tmp_path):
         lost = lost_at_power_cut(lab, images, cases, writes)
         lost_contents = {name: node.sh("set -e" + LIST_LOST_CONTENTS.format(name=name)).split() for name in groups}
     print("lost contents:", lost_contents)
-    assert_only_the_control_loses(lost, kinds)
+    assert_only_the_control_loses(lost, kinds, NAMES - {"create"})  # with this kernel, the control keeps a new file
     assert not lost_contents["through"]
     assert "old" in lost_contents["cached"]
