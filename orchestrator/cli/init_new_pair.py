@@ -38,8 +38,8 @@ from orchestrator.subjects.preparation.look import ask_servers
 from orchestrator.subjects.preparation.new_config import (
     LEAST_GFS2_MIB,
     Address,
+    FencingChoice,
     NewPair,
-    Protection,
     default_name,
     remarks_on,
     render_new_pair,
@@ -358,7 +358,7 @@ def _clients_address(servers: Sequence[Hardware], text: str) -> Address:
 
 def _choose_protection(
     servers: Sequence[Hardware], clients: Sequence[Address], given: NewPairOptions, *, both_serve: bool
-) -> Protection:
+) -> FencingChoice:
     if given.bmc and given.witness:
         raise ConfigError("type either --bmc or --witness. You can add the other one to the file")
     found = [one.bmc_address for one in servers]
@@ -375,7 +375,7 @@ def _choose_protection(
         str(one.ip): "an address for the clients" for one in clients
     }
 
-    def read_and_check(text: str) -> Protection:
+    def read_and_check(text: str) -> FencingChoice:
         named = read(servers, text)
         for one in filter(None, (named.witness, *named.bmcs.values())):
             _require_usable_address(one, taken)
@@ -386,7 +386,7 @@ def _choose_protection(
         return chosen
     user = _ask("The user of the BMCs", "--bmc-user", given.bmc_user or chosen.bmcs[servers[0].node].user, str)
     password = read_password("The password of the BMCs", from_stdin=given.password_stdin, twice=False)
-    return Protection({node: evolve(one, user=one.user or user) for node, one in chosen.bmcs.items()}, password)
+    return FencingChoice({node: evolve(one, user=one.user or user) for node, one in chosen.bmcs.items()}, password)
 
 
 def _require_usable_address(device: SshDestination, taken: Mapping[str, str]) -> None:
@@ -403,18 +403,18 @@ def _require_usable_address(device: SshDestination, taken: Mapping[str, str]) ->
         raise ConfigError(f"{host} is {taken[host]}. A BMC or a witness has an address of its own")
 
 
-def _named_bmcs(servers: Sequence[Hardware], text: str) -> Protection:
+def _named_bmcs(servers: Sequence[Hardware], text: str) -> FencingChoice:
     if len(text.replace(",", " ").split()) < 2:
         raise ConfigError(NEEDS_FENCING)
     return _named_protection(servers, text)
 
 
-def _named_protection(servers: Sequence[Hardware], text: str) -> Protection:
+def _named_protection(servers: Sequence[Hardware], text: str) -> FencingChoice:
     if text.lower() == "none":
-        return Protection()
+        return FencingChoice()
     named = [SshDestination.parse(word) for word in text.replace(",", " ").split() if not word.endswith("@")]
     if len(named) == 1 and named[0].user:
-        return Protection(witness=named[0])
+        return FencingChoice(witness=named[0])
     if len(named) != 2 or len({(one.host, one.port or IPMI_PORT) for one in named}) < 2 or "/" in text:
         raise ConfigError(f"two different addresses of BMCs, USER@HOST or none was expected, not {text}")
-    return Protection({server.node: one for server, one in zip(servers, named, strict=True)})
+    return FencingChoice({server.node: one for server, one in zip(servers, named, strict=True)})

@@ -13,7 +13,7 @@ from pathlib import Path
 import click
 
 from orchestrator.cli.common import journal_path, read_config
-from orchestrator.cli.moments import FORMS, Moment
+from orchestrator.cli.moments import FORMS, MomentOption
 from orchestrator.config import Config
 from orchestrator.node.redacting_transport import SecretRedactor
 from orchestrator.render import print_journal
@@ -25,7 +25,7 @@ from orchestrator.text.redact import redact_secrets_in_json
 @click.command()
 @click.option("--json", "as_json", is_flag=True, help="Print the records as JSON lines.")
 @click.option("-n", "--last", type=click.IntRange(1), help="Print only the last N records.")
-@click.option("--since", type=Moment(), help=f"Print only the records from then on: {FORMS}.")
+@click.option("--since", type=MomentOption(), help=f"Print only the records from then on: {FORMS}.")
 @click.pass_obj
 def journal(obj: dict[str, Path | None], as_json: bool, last: int | None, since: float | None) -> int:
     """Show every step that was taken from this machine, why, and with what result.

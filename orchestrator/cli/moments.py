@@ -23,7 +23,7 @@ def parse_moment(text: str, now: float) -> float:
     return max(0.0, dt.datetime.fromisoformat(text).timestamp())
 
 
-class Moment(click.ParamType):  # type: ignore[type-arg]  # older releases of click take no type argument
+class MomentOption(click.ParamType):  # type: ignore[type-arg]  # older releases of click take no type argument
     """The type of such an option."""
 
     name = "when"

@@ -21,7 +21,7 @@ from orchestrator.config import Config
 from orchestrator.errors import ConfigError
 from orchestrator.run.wipe import DiskToWipe, disks_to_wipe, wipe_disks
 from orchestrator.subjects.up_down.invocation import Invocation
-from states.subjects.growth.steps import Disk
+from states.subjects.growth.steps import NamedDisk
 
 
 @click.command()
@@ -52,7 +52,8 @@ def wipe(obj: dict[str, Path | None], resource: str, nodes: tuple[str, ...], yes
         click.echo(f"{'The disk is' if len(used) == 1 else 'The disks are'} blank.", err=as_json)
     if as_json:
         listed = [
-            {"node": disk.step.node, "disk": disk.step.arguments(Disk).path, "wiped": not disk.blank} for disk in disks
+            {"node": disk.step.node, "disk": disk.step.arguments(NamedDisk).path, "wiped": not disk.blank}
+            for disk in disks
         ]
         click.echo(json.dumps({"resource": resource, "disks": listed}))
     return 0

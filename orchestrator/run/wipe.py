@@ -28,7 +28,7 @@ from states.rules.node_reachability import (
     task_to_switch_on,
 )
 from states.subjects.growth.rules import BLANK
-from states.subjects.growth.steps import TABLE, WIPE, Disk, Size
+from states.subjects.growth.steps import TABLE, WIPE, NamedDisk, Size
 
 
 @frozen
@@ -42,7 +42,7 @@ class DiskToWipe:
 
     def __str__(self) -> str:
         holds = "it is blank already" if self.blank else self.signature or "its contents could not be read"
-        return f"{self.step.arguments(Disk).path} on {self.step.node} ({format_size(self.kib)}): {holds}"
+        return f"{self.step.arguments(NamedDisk).path} on {self.step.node} ({format_size(self.kib)}): {holds}"
 
 
 def _volume_of(node: NodeFacts, step: Step) -> DrbdVolume:
@@ -71,7 +71,7 @@ def disks_to_wipe(
     disks = []
     for node in dict.fromkeys(nodes):
         place = next(one for one in config.resource_placement(resource, node).volumes if volume in (None, one.number))
-        step = Step.on_request(TABLE, Size.OLD_DATA, WIPE, node, resource, volume=volume, args=Disk(place.disk))
+        step = Step.on_request(TABLE, Size.OLD_DATA, WIPE, node, resource, volume=volume, args=NamedDisk(place.disk))
         if (refused := refuse_if_rule_violated(RunState(goal, facts, RunLedger()), wanted, step)) is not None:
             raise RefusedError(refused)
         disks.append(_as_seen(facts.node(node), step))
@@ -109,6 +109,6 @@ def _not_wiped(step: Step, node: NodeFacts, seen: str) -> StepFailedError:
     runs = node.reachable or node.answers or node.late
     task = f"on {node.name}, {way_on(seen)}" if runs else task_to_switch_on(node.name).words
     return StepFailedError(
-        f"{step.arguments(Disk).path} on {node.name} {'is not' if node.reachable else 'may not be'} blank.\n"
+        f"{step.arguments(NamedDisk).path} on {node.name} {'is not' if node.reachable else 'may not be'} blank.\n"
         f"  seen: {seen}\n  next: {task}. Then type the same again"
     )

@@ -42,7 +42,7 @@ from orchestrator.subjects.rehearsal.rehearser import Rehearser
 from orchestrator.subjects.verify.scheduler import VerifyScheduler
 from orchestrator.supervisor import systemd_notify
 from orchestrator.supervisor.config_change_alarm import COMPARE_SECONDS, ConfigChangeAlarm
-from orchestrator.supervisor.lead import LeadWaiter, Turn
+from orchestrator.supervisor.lead import LeadBeginning, LeadWaiter
 from orchestrator.supervisor.listeners.alerts import alarms_as_last_told, load_standing_alarms
 from orchestrator.supervisor.listeners.create import WrapAlerts, create_listeners
 from orchestrator.supervisor.listeners.leader_alerts import LeaderAlerts
@@ -319,7 +319,7 @@ class SupervisorDaemon:
 
     async def _supervise_or_stand_by(self, written: Config, group: TaskGroup) -> None:
         """Watch a cluster, and stand by whenever another supervisor does."""
-        transport, turn = self.transport(written), Turn()
+        transport, turn = self.transport(written), LeadBeginning()
         rehearsing = anyio.CancelScope()
         try:
             config = await self._complete_config_from_nodes(written, transport, group)
@@ -333,7 +333,9 @@ class SupervisorDaemon:
                         turn = await self._watch_until_turn(config, transport, error)
                     else:
                         silent = await self._stand_by(config, transport, error, group)
-                        turn = Turn(silent={name: StreamBroken(name, why, True) for name, why in silent.items()})
+                        turn = LeadBeginning(
+                            silent={name: StreamBroken(name, why, True) for name, why in silent.items()}
+                        )
         finally:
             rehearsing.cancel()
             with anyio.CancelScope(shield=True), anyio.move_on_after(CLOSE_TIMEOUT_SECONDS):
@@ -348,7 +350,7 @@ class SupervisorDaemon:
             log = self.log.bind(cluster=config.cluster.name)
             await Rehearser(TrialRunner(config, transport), self.host, latest, log).run()
 
-    async def _watch_until_turn(self, config: Config, transport: Transport, error: LeaseHeldError) -> Turn:
+    async def _watch_until_turn(self, config: Config, transport: Transport, error: LeaseHeldError) -> LeadBeginning:
         """Watch as a standby until this supervisor's turn to lead comes. With supervisors on the nodes there is always
         another one, so none of them ends for that reason."""
         self.log.info("standing_by", cluster=config.cluster.name, seen=str(error).partition("\n")[0])
@@ -387,7 +389,7 @@ class SupervisorDaemon:
         return silent
 
     async def _build_and_run_supervisor(
-        self, config: Config, written: Config, transport: Transport, turn: Turn
+        self, config: Config, written: Config, transport: Transport, turn: LeadBeginning
     ) -> None:
         name, section = config.cluster.name, config.supervise
         try:
@@ -458,7 +460,7 @@ class SupervisorDaemon:
             await run_and_disconnect_if_stuck(supervisor.run, transport)
 
     def _create_history_recorder(
-        self, config: Config, journal: Journal, transport: Transport, turn: Turn
+        self, config: Config, journal: Journal, transport: Transport, turn: LeadBeginning
     ) -> HistoryRecorder:
         log = self.log.bind(cluster=config.cluster.name)
         recorder = HistoryRecorder(config, journal, transport, self.clock, log, seen_as_standby=turn.seen_as_standby)

@@ -35,7 +35,7 @@ LATE_LEADER_SECONDS = 20.0
 
 
 @frozen
-class Turn:
+class LeadBeginning:
     """How a supervisor begins to lead. `replaces`: the holder whose locks it takes. `silent`: nodes that do not answer,
     and why. `seen_as_standby`: records of what has happened since the last leader was lost. `newest`: the generations
     that it has seen while it stood by, which its journal lacks."""
@@ -59,7 +59,7 @@ class LeadWaiter:
     snapshot: ClusterSnapshot | None = None
     _news: anyio.Event = field(factory=anyio.Event)
 
-    async def wait_for_turn(self) -> Turn:
+    async def wait_for_turn(self) -> LeadBeginning:
         """Return when no supervisor leads, or when this one has a better place than the one that does."""
         observer = Observer(
             self.remote, self.remote.config.build_goal(Direction.UP), self.clock, stands_by=True, host=self.host
@@ -81,7 +81,7 @@ class LeadWaiter:
             group.cancel_scope.cancel()
         return evolve(turn, seen_as_standby=self.history.records_since_leader_was_lost(), newest=observer.ledger.newest)
 
-    async def _wait_until_turn_lasts(self) -> Turn:
+    async def _wait_until_turn_lasts(self) -> LeadBeginning:
         digest, before, since, due = config_digest(self.remote.config), None, math.inf, math.inf
         while True:
             with anyio.move_on_at(due):
@@ -98,7 +98,7 @@ class LeadWaiter:
             due = math.inf if replaces is None else since + self._seconds_to_wait(self.snapshot, other is None)
             if replaces is not None and anyio.current_time() >= due:
                 unseen = (node for node in facts.nodes if not node.reachable)
-                return Turn(
+                return LeadBeginning(
                     replaces,
                     {
                         one.name: StreamBroken(one.name, one.why, True, late=one.late, inconclusive=one.inconclusive)

@@ -18,7 +18,7 @@ from states.subjects.history.incident_words import (
     summarize_incident,
 )
 from states.subjects.history.incidents import History, Incident
-from states.subjects.history.periods import Service
+from states.subjects.history.periods import ServiceLevel
 from states.subjects.history.records import Deed
 
 Document = dict[str, Any]
@@ -33,9 +33,9 @@ def history_to_json(history: History, most: int | None = None) -> Document:
         "until": history.until,
         "summary": summarize_history(history),
         "availability": history.availability,
-        "seconds": {one.value: round(history.seconds(one), 3) for one in Service},
+        "seconds": {one.value: round(history.seconds(one), 3) for one in ServiceLevel},
         "unwatched": [
-            {"start": one.start, "end": one.end} for one in history.periods if one.service is Service.UNWATCHED
+            {"start": one.start, "end": one.end} for one in history.periods if one.service is ServiceLevel.UNWATCHED
         ],
         "incidents": [
             _incident_times(one) | (_incident_words(one) if place >= untold else {})

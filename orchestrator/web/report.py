@@ -15,18 +15,18 @@ from orchestrator.web.history_json import Document, history_to_json
 from states.model.span_format import format_span
 from states.subjects.history.incident_words import KIND_WORDS, format_availability
 from states.subjects.history.incidents import History
-from states.subjects.history.periods import Service
+from states.subjects.history.periods import ServiceLevel
 
 FILES = Path(__file__).parent / "files"
 STYLE_SHEETS = ("colours.css", "history.css", "report.css")
 POLICY = "default-src 'none'; style-src 'unsafe-inline'"
 TICKS = 5
 TIME_ROWS = {
-    Service.SERVED: "Clients were served",
-    Service.OUTAGE: "Outages",
-    Service.PLANNED: "Stopped on purpose",
-    Service.UNKNOWN: "Not known, because a node could not be seen",
-    Service.UNWATCHED: "Not watched by a supervisor",
+    ServiceLevel.SERVED: "Clients were served",
+    ServiceLevel.OUTAGE: "Outages",
+    ServiceLevel.PLANNED: "Stopped on purpose",
+    ServiceLevel.UNKNOWN: "Not known, because a node could not be seen",
+    ServiceLevel.UNWATCHED: "Not watched by a supervisor",
 }
 HOW_COUNTED = (
     "Availability is the served time, divided by the served time and the outages. The other rows do not count."
@@ -97,7 +97,7 @@ def _table(rows: Iterable[tuple[str, str]]) -> Element:
 def _figures(history: History) -> Element:
     part, outages = history.availability, history.outages
     longest = max((min(one.end, history.until) - max(one.start, history.since) for one in outages), default=None)
-    watched = 1 - history.seconds(Service.UNWATCHED) / (history.until - history.since)
+    watched = 1 - history.seconds(ServiceLevel.UNWATCHED) / (history.until - history.since)
     figures = {
         "Availability": "not known" if part is None else format_availability(part),
         "Outages": "not known" if part is None else str(len(outages)),

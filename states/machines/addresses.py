@@ -55,7 +55,7 @@ TAKE_ADDRESSES = StepKind(
 )
 
 
-class Placement(Enum):
+class AddressState(Enum):
     """The first thing in which a node differs from the owner's choice."""
 
     UNRECORDED = "Unrecorded"
@@ -65,7 +65,7 @@ class Placement(Enum):
     AS_WISHED = "AsWished"
 
 
-P, US, EACH = Placement, TransitionTrigger.US, OnNodes.EACH
+P, US, EACH = AddressState, TransitionTrigger.US, OnNodes.EACH
 
 # fmt: off
 TABLE = (
@@ -98,7 +98,7 @@ def address_holders(facts: ClusterFacts) -> dict[str, str]:
     return {address: node.name for node in nodes for address in node.layer(ADDRESSES_LAYER).held}
 
 
-def placement(facts: ClusterFacts, name: str, wished: AddressMove) -> tuple[Placement, AddressMove]:
+def placement(facts: ClusterFacts, name: str, wished: AddressMove) -> tuple[AddressState, AddressMove]:
     """The state of a node, and what its next step is about."""
     recorded, holders = facts.node(name).layer(ADDRESSES_LAYER).moved, address_holders(facts)
     if wished.node and recorded != wished:

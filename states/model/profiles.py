@@ -204,7 +204,7 @@ def with_file_server_rows(specs: tuple[LayerSpec, ...], names: Collection[str]) 
 
 
 @frozen(eq=False)
-class Profile:
+class StackProfile:
     """One kind of stack. `layers`: those that carry the data; what serves it is added from cluster.toml."""
 
     name: str
@@ -215,9 +215,9 @@ class Profile:
     sysv: bool = False  # Fedora 14 and RHEL 6: init scripts, cman, and no CTDB
 
 
-MODERN_PROFILE = Profile("modern", MODERN, ("corosync", "dlm"), "corosync")
-RHCS_PROFILE = Profile("rhcs", RHCS, ("cman", "fenced"), "cman", sysv=True)
-SERVICE_PROFILE = Profile("service", SERVICE, fails_over=True)
+MODERN_PROFILE = StackProfile("modern", MODERN, ("corosync", "dlm"), "corosync")
+RHCS_PROFILE = StackProfile("rhcs", RHCS, ("cman", "fenced"), "cman", sysv=True)
+SERVICE_PROFILE = StackProfile("service", SERVICE, fails_over=True)
 STACKS = {one.name: one for one in (MODERN_PROFILE, RHCS_PROFILE)}
 """What `profile` in cluster.toml chooses from."""
 
@@ -302,7 +302,7 @@ class LayerStack:
     accept_no_fencing: bool = False
     owner_fences: bool = field(default=False, kw_only=True)  # dlm.conf is the owner's, and may name fence agents
     voters: tuple[str, ...] = ()
-    profile: Profile = MODERN_PROFILE
+    profile: StackProfile = MODERN_PROFILE
     _needed_by: dict[str, list[str]] = field(init=False, eq=False, repr=False, factory=dict)
     _based_on: dict[str, list[str]] = field(init=False, eq=False, repr=False, factory=dict)
     _below: dict[str, tuple[PlacedLayer, ...]] = field(init=False, eq=False, repr=False, factory=dict)

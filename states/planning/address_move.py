@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from states.machines.addresses import TABLE, Placement, placement, recorded_move, unreached_node
+from states.machines.addresses import TABLE, AddressState, placement, recorded_move, unreached_node
 from states.model.address_move import ADDRESSES_LAYER, NO_MOVE, AddressMove, Unreached
 from states.model.clients_network import advise_move_back
 from states.model.facts import ClusterFacts
@@ -85,7 +85,7 @@ def _next_steps(run: RunState, wished: AddressMove) -> list[Step]:
     """Return the steps for the nodes that are in the earliest state of the move. ctdb's leader may be either node, so
     no address moves unless both have the record."""
     found = {name: placement(run.facts, name, wished) for name in _nodes(run) if run.facts.node(name).reachable}
-    first = min((state for state, _ in found.values()), key=list(Placement).index, default=None)
+    first = min((state for state, _ in found.values()), key=list(AddressState).index, default=None)
     row = choose_row(TABLE, first)
     return [
         Step.from_row(row, name, "", ADDRESSES_LAYER, words={"node": wished.node}, args=about)

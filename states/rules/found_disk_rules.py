@@ -19,7 +19,7 @@ from states.model.remedy import (
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskContents, MetadataState
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
-from states.subjects.growth.steps import Disk
+from states.subjects.growth.steps import NamedDisk
 
 Found = tuple[str, Advice] | None
 
@@ -42,7 +42,7 @@ def advise_moving_metadata(wanted: WantedResource, node: str) -> Advice:
 def _refuse_wipe_of_needed_disk(asked: RuleContext) -> Found:
     """Refuse to wipe a disk that is in use, cannot be read, or may be needed. The step's `Disk` argument has the path
     of the disk."""
-    side, node, disk = asked.own_side, asked.step.node, asked.step.arguments(Disk).path
+    side, node, disk = asked.own_side, asked.step.node, asked.step.arguments(NamedDisk).path
     volume = side.volume
     if side.attached or volume.elsewhere:
         return f"DRBD uses {disk} on {node}", Advice("to see its state", STATUS)

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from orchestrator.subjects.audit import log
-from orchestrator.subjects.audit.events import Action, FileEvent, format_log_line, parse_log_line, parse_samba_line
+from orchestrator.subjects.audit.events import FileAction, FileEvent, format_log_line, parse_log_line, parse_samba_line
 from orchestrator.subjects.audit.log import BLOCK_BYTES, AuditLog, Search, log_parts
 from orchestrator.subjects.audit.spool import Spool
 from orchestrator.subjects.audit.whole_reports import LineJoiner
@@ -19,17 +19,17 @@ from states.subjects.ransomware.incident import Client
 ANNA, BOB = Client("OFFICE\\anna", "10.0.0.6"), Client("bob", "10.0.0.7", "PC-BOB")
 DAY = 86400
 EVENTS = [
-    FileEvent(100, Action.WROTE, ANNA, "files/office/Briefe/Müller.odt"),
-    FileEvent(101, Action.WROTE, ANNA, "files/office/Briefe/Müller.odt"),
-    FileEvent(102, Action.WROTE, BOB, "files/office/Briefe 2/x"),
-    FileEvent(103, Action.MOVED, BOB, "files/office/Briefe", "files/office/alt"),
-    FileEvent(104, Action.DELETED, ANNA, "files/office/alt/Müller.odt"),
+    FileEvent(100, FileAction.WROTE, ANNA, "files/office/Briefe/Müller.odt"),
+    FileEvent(101, FileAction.WROTE, ANNA, "files/office/Briefe/Müller.odt"),
+    FileEvent(102, FileAction.WROTE, BOB, "files/office/Briefe 2/x"),
+    FileEvent(103, FileAction.MOVED, BOB, "files/office/Briefe", "files/office/alt"),
+    FileEvent(104, FileAction.DELETED, ANNA, "files/office/alt/Müller.odt"),
 ]
 
 
 @given(st.text(), st.text(min_size=1))
 def test_a_name_stays_one_field_of_one_line(user, path):
-    event = FileEvent(1.5, Action.MOVED, Client(user, "::1"), path, path)
+    event = FileEvent(1.5, FileAction.MOVED, Client(user, "::1"), path, path)
     (line,) = format_log_line(event).split("\n")[:-1]
     assert parse_log_line(line) == event
 
@@ -75,7 +75,7 @@ def test_the_log_is_bounded_and_only_for_root(tmp_path, monkeypatch):
     monkeypatch.setattr(log, "MOST_BYTES", 5000)
     kept = AuditLog(tmp_path / "log", 2)
     for at in range(500):
-        kept.append([FileEvent(at, Action.DELETED, BOB, f"files/{at}")])
+        kept.append([FileEvent(at, FileAction.DELETED, BOB, f"files/{at}")])
     parts = log_parts(kept.folder)
     assert 3000 < sum(one.stat().st_size for one in parts) <= 5100
     assert {one.stat().st_mode & 0o077 for one in (kept.folder, *parts)} == {0}

@@ -9,7 +9,7 @@ from attrs import evolve
 
 from orchestrator.subjects.snapshots.view import _freeze_limit_and_advice
 from states.subjects.backup.attempts import changes_for_new_attempt, lost_attempt, without_stale_failure
-from states.subjects.backup.causes import Cause, diagnose
+from states.subjects.backup.causes import BackupCause, diagnose
 from states.subjects.backup.problems import EXPLANATIONS, backup_problems
 from states.subjects.backup.record import (
     BackupRecord,
@@ -100,28 +100,34 @@ def test_a_record_is_read_as_it_was_written_and_counts_only_for_its_repository()
 @pytest.mark.parametrize(
     ("found", "cause"),
     [
-        (failure(said="write /var/cache/orchestrate/restic/ab/tmp-1: no space left on device"), Cause.NODE_FULL),
-        (failure(said="write /mnt/backups/data/ab/tmp-1: no space left on device"), Cause.FULL),
+        (failure(said="write /var/cache/orchestrate/restic/ab/tmp-1: no space left on device"), BackupCause.NODE_FULL),
+        (failure(said="write /mnt/backups/data/ab/tmp-1: no space left on device"), BackupCause.FULL),
         (
             failure(Stage.OPEN, "subprocess ssh: Host key verification failed.\nunable to start the sftp session"),
-            Cause.LOGIN_REFUSED,
+            BackupCause.LOGIN_REFUSED,
         ),
-        (failure(said="/files/quota exceeded.txt: input/output error", code=3), Cause.UNREADABLE_FILES),
-        (failure(Stage.CHECK, "dial tcp: connection refused\nFatal: repository contains errors"), Cause.UNREACHABLE),
-        (failure(Stage.CHECK, "pack ab: <data/ab> file does not exist"), Cause.DAMAGED),
-        (failure(Stage.SAMPLE, "write /var/cache/orchestrate/trial/a b: no space left on device"), Cause.NODE_FULL),
-        (failure(said="write /tmp/restic-temp-pack-1: no space left on device"), Cause.NODE_FULL),
-        (failure(Stage.START, "OSError: [Errno 28] No space left on device", 0), Cause.NODE_FULL),
-        (failure(Stage.RESTORE, "write /srv/files/a: no space left on device"), Cause.TARGET_FULL),
-        (failure(Stage.START, "unreachable: n2 (root@192.0.2.12:22): No route to host", 0), Cause.UNKNOWN),
-        (failure(Stage.OPEN, "unable to start the sftp session, error: unexpected EOF"), Cause.NO_SFTP_SESSION),
+        (failure(said="/files/quota exceeded.txt: input/output error", code=3), BackupCause.UNREADABLE_FILES),
+        (
+            failure(Stage.CHECK, "dial tcp: connection refused\nFatal: repository contains errors"),
+            BackupCause.UNREACHABLE,
+        ),
+        (failure(Stage.CHECK, "pack ab: <data/ab> file does not exist"), BackupCause.DAMAGED),
+        (
+            failure(Stage.SAMPLE, "write /var/cache/orchestrate/trial/a b: no space left on device"),
+            BackupCause.NODE_FULL,
+        ),
+        (failure(said="write /tmp/restic-temp-pack-1: no space left on device"), BackupCause.NODE_FULL),
+        (failure(Stage.START, "OSError: [Errno 28] No space left on device", 0), BackupCause.NODE_FULL),
+        (failure(Stage.RESTORE, "write /srv/files/a: no space left on device"), BackupCause.TARGET_FULL),
+        (failure(Stage.START, "unreachable: n2 (root@192.0.2.12:22): No route to host", 0), BackupCause.UNKNOWN),
+        (failure(Stage.OPEN, "unable to start the sftp session, error: unexpected EOF"), BackupCause.NO_SFTP_SESSION),
         (
             failure(said="Fatal: invalid lock file: LoadRaw(<lock/aaaaaaaaaa>): invalid data returned"),
-            Cause.UNREADABLE_LOCK,
+            BackupCause.UNREADABLE_LOCK,
         ),
-        (failure(said="unable to create lock in backend: nonce is invalid"), Cause.UNREADABLE_LOCK),
-        (failure(Stage.START, "python3: not found", 127), Cause.NOT_INSTALLED),
-        (failure(Stage.START, "FileNotFoundError: No such file or directory", 0), Cause.UNKNOWN),
+        (failure(said="unable to create lock in backend: nonce is invalid"), BackupCause.UNREADABLE_LOCK),
+        (failure(Stage.START, "python3: not found", 127), BackupCause.NOT_INSTALLED),
+        (failure(Stage.START, "FileNotFoundError: No such file or directory", 0), BackupCause.UNKNOWN),
     ],
 )
 def test_causes_that_look_alike(found, cause):
@@ -136,7 +142,7 @@ def test_an_attempt_without_a_result_names_its_node_in_place_of_an_earlier_failu
     record = evolve(GOOD, started=MIDNIGHT + 9, storing_on="n2", backup_failure=failure(said="connection refused"))
     losses = [lost_attempt(record, *seen) for seen in ((["n1"], []), (["n2"], []), (["n2"], ["n2"]))]
     shown = [diagnose(without_stale_failure(record, one).backup_failure)[0] for one in losses]
-    assert shown == [Cause.NODE_SILENT, Cause.NODE_BOOTED, Cause.INTERRUPTED]
+    assert shown == [BackupCause.NODE_SILENT, BackupCause.NODE_BOOTED, BackupCause.INTERRUPTED]
     assert without_stale_failure(GOOD, losses[0]) == GOOD
     assert lost_attempt(evolve(record, skipped=MIDNIGHT + 10), ["n2"], ["n2"]) is None
 
@@ -149,7 +155,7 @@ def test_a_result_from_a_wrong_clock_does_not_pass_for_that_of_a_new_attempt():
 
 
 def test_each_cause_is_explained():
-    assert set(EXPLANATIONS) == set(Cause)
+    assert set(EXPLANATIONS) == set(BackupCause)
 
 
 def test_only_a_blank_file_system_or_an_unfinished_restore_is_overwritten():

@@ -9,7 +9,7 @@ from orchestrator.subjects.backup.on_node.failure import JobError
 from orchestrator.subjects.backup.on_node.fetch import FolderBatches
 from orchestrator.subjects.backup.on_node.restic import Complaints, Restic
 from orchestrator.subjects.backup.on_node.restore_job import Restore
-from states.subjects.backup.causes import Cause, diagnose
+from states.subjects.backup.causes import BackupCause, diagnose
 from states.subjects.backup.problems import left_out_problem
 from states.subjects.backup.record import BackupRecord, Failure, Stage, parse_record
 
@@ -128,7 +128,7 @@ def test_a_few_unreadable_files_are_named_and_more_fail_the_backup(
         assert ("100 files" in found.what, "dmesg" in found.remedy) == (True, True)
         assert found.evidence.startswith("/srv/files/a0: input/output error; ")
     else:
-        assert (record.backup, diagnose(record.backup_failure)[0]) == (None, Cause.UNREADABLE_FILES)
+        assert (record.backup, diagnose(record.backup_failure)[0]) == (None, BackupCause.UNREADABLE_FILES)
 
 
 RETRY = "Save(<data/ab>) returned error, retrying after 1.2s: write: connection reset by peer"
@@ -144,15 +144,33 @@ ERRNO = '{"message_type":"error","error":{"Op":"read","Path":"a","Err":5},"durin
 @pytest.mark.parametrize(
     ("stage", "code", "lines", "cause", "seen"),
     [
-        (Stage.OPEN, 1, ["Fatal: 500 Internal", QUESTION, "rest:http://host/"], Cause.UNKNOWN, "Fatal: 500 Internal"),
-        (Stage.OPEN, 1, [*[BANNER] * 4, "permission denied", *TRACE], Cause.UNKNOWN, "permission denied"),
-        (Stage.RESTORE, 1, ["/a: not permitted", "Fatal: There were 2 errors"], Cause.UNKNOWN, "/a: not permitted"),
-        (Stage.BACKUP, 3, [BANNER, RETRY, ERRNO, UNREAD], Cause.UNREADABLE_FILES, "/a read: Input/output error"),
-        (Stage.BACKUP, -9, [RETRY, "restic was ended by signal 9"], Cause.UNKNOWN, "restic was ended by signal 9"),
-        (Stage.CHECK, 1, [RETRY, "repository contains errors"], Cause.DAMAGED, "repository contains errors"),
-        (Stage.BACKUP, 1, [RETRY, "Fatal: context canceled"], Cause.UNREACHABLE, RETRY),
-        (Stage.OPEN, 1, ["subprocess ssh: id: No such file or directory", RETRY], Cause.UNREACHABLE, RETRY),
-        (Stage.OPEN, -9, [RETRY, "no answer within 90 s"], Cause.UNREACHABLE, RETRY),
+        (
+            Stage.OPEN,
+            1,
+            ["Fatal: 500 Internal", QUESTION, "rest:http://host/"],
+            BackupCause.UNKNOWN,
+            "Fatal: 500 Internal",
+        ),
+        (Stage.OPEN, 1, [*[BANNER] * 4, "permission denied", *TRACE], BackupCause.UNKNOWN, "permission denied"),
+        (
+            Stage.RESTORE,
+            1,
+            ["/a: not permitted", "Fatal: There were 2 errors"],
+            BackupCause.UNKNOWN,
+            "/a: not permitted",
+        ),
+        (Stage.BACKUP, 3, [BANNER, RETRY, ERRNO, UNREAD], BackupCause.UNREADABLE_FILES, "/a read: Input/output error"),
+        (
+            Stage.BACKUP,
+            -9,
+            [RETRY, "restic was ended by signal 9"],
+            BackupCause.UNKNOWN,
+            "restic was ended by signal 9",
+        ),
+        (Stage.CHECK, 1, [RETRY, "repository contains errors"], BackupCause.DAMAGED, "repository contains errors"),
+        (Stage.BACKUP, 1, [RETRY, "Fatal: context canceled"], BackupCause.UNREACHABLE, RETRY),
+        (Stage.OPEN, 1, ["subprocess ssh: id: No such file or directory", RETRY], BackupCause.UNREACHABLE, RETRY),
+        (Stage.OPEN, -9, [RETRY, "no answer within 90 s"], BackupCause.UNREACHABLE, RETRY),
     ],
 )
 def test_the_line_that_says_why_is_quoted(stage, code, lines, cause, seen):
@@ -179,4 +197,4 @@ def test_of_two_first_backups_into_one_repository_only_the_faster_one_counts(tmp
     monkeypatch.setattr(Restic, "version", lambda _: (0, 14))
     record = recorded_backup(tmp_path, pair="ours", cluster="nas", upload_kib=0)
     assert not [tags for tags in stored if "pair=ours" in tags]
-    assert diagnose(record.backup_failure)[0] is Cause.OTHER_PAIR
+    assert diagnose(record.backup_failure)[0] is BackupCause.OTHER_PAIR

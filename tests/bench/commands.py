@@ -26,7 +26,7 @@ from fixtures.lab import LabSpec
 from fixtures.lab.config import ANY_KERNEL
 from fixtures.lab.containers import containers
 from fixtures.torture.versioned_server import BACKUP, START_REPOSITORY
-from orchestrator.subjects.audit.events import Action, FileEvent, format_log_line
+from orchestrator.subjects.audit.events import FileAction, FileEvent, format_log_line
 from orchestrator.subjects.audit.places import LOG_DIR
 from states.subjects.ransomware.incident import Client
 from tests.bench import commands_on_node
@@ -112,7 +112,9 @@ class Office:
     def _write_audit_log(self, files: range) -> None:
         began = int(time.time()) - 86400
         events = (
-            FileEvent(began + turn, Action.WROTE, Client(f"user{turn}", "10.99.0.40", "desk"), f"files/files/{path}")
+            FileEvent(
+                began + turn, FileAction.WROTE, Client(f"user{turn}", "10.99.0.40", "desk"), f"files/files/{path}"
+            )
             for turn in range(EVENTS_PER_FILE // 2)
             for path in map(path_of, files)
         )

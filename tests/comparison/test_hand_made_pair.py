@@ -8,7 +8,7 @@ import anyio
 import pytest
 
 from orchestrator.config import load
-from orchestrator.subjects.comparison.run import Served, compare_served
+from orchestrator.subjects.comparison.run import ComparedServer, compare_served
 from states.model.problem import Severity
 from tests.config.config_support import GOOD, written
 from tests.support.container_transport import ContainerTransport
@@ -35,7 +35,9 @@ class Pair:
             node.run(script, stdin=stdin, check=True)
 
     def problems(self, unit="smbd"):
-        return anyio.run(compare_served, self.transport, self.config, Served(("a", "b"), (unit,), "a", "/srv/files"))
+        return anyio.run(
+            compare_served, self.transport, self.config, ComparedServer(("a", "b"), (unit,), "a", "/srv/files")
+        )
 
     def codes(self, unit="smbd"):
         return sorted(one.code for one in self.problems(unit))

@@ -8,7 +8,7 @@ import pytest
 from orchestrator.config import load
 from orchestrator.subjects.comparison.offers import check_offers
 from orchestrator.subjects.comparison.parse import parse_exports
-from orchestrator.subjects.comparison.run import Served
+from orchestrator.subjects.comparison.run import ComparedServer
 from tests.config.config_support import GOOD, written
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
@@ -53,7 +53,10 @@ def nodes(tmp_path):
 
 
 def findings(folder, nodes, unit, more=""):
-    config, served = load(written(folder, GOOD + SERVICE + more)), Served(("a", "b"), (unit,), "a", "/srv/files")
+    config, served = (
+        load(written(folder, GOOD + SERVICE + more)),
+        ComparedServer(("a", "b"), (unit,), "a", "/srv/files"),
+    )
     found = anyio.run(check_offers, config, ContainerTransport(nodes), served, ["a"])
     return [(one.code, one.where, f"{one.what}: {one.evidence}") for one in found]
 

@@ -25,7 +25,7 @@ from orchestrator.subjects.versions.copy_back import Changes, CopyBack
 from orchestrator.subjects.versions.settings import VersionedMount
 from orchestrator.subjects.versions.store import sync_paths
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.subjects.ransomware.incident import Incident
+from states.subjects.ransomware.incident import RansomwareIncident
 from tests.backup.office_support import started_office
 from tests.ransomware.files_support import BOB, Office, overwrite
 from tests.recovery.put_back_support import NEEDS_ROOT, Scene, describe, shell
@@ -79,7 +79,13 @@ def test_ransomware_restore_keeps_its_plan_until_the_files_are_on_the_disk(tmp_p
             overwrite(office, name)
         disk.flush()
         plan, changes, unlink = Undo("files", office.now, office.versions), Changes(), os.unlink
-        plan.plan([Incident("1", time.time(), office.versions[0], "nas01", BOB, 1, (), office.watch.touches_since(0))])
+        plan.plan(
+            [
+                RansomwareIncident(
+                    "1", time.time(), office.versions[0], "nas01", BOB, 1, (), office.watch.touches_since(0)
+                )
+            ]
+        )
         found_at_unlink = []
 
         def cut_after_unlink(path, **options):

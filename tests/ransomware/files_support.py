@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from fixtures.clients import office_files
-from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.ransomware import places
 from orchestrator.subjects.ransomware.samples import read_sample
 from orchestrator.subjects.ransomware.watch import ClientWatch, Reader
@@ -61,15 +61,15 @@ class Office:
     def write(self, name, data, mode="wb"):
         with (self.now / name).open(mode) as file:
             file.write(data)
-        self._report(Action.WROTE, name)
+        self._report(FileAction.WROTE, name)
 
     def move(self, name, target):
         (self.now / name).rename(self.now / target)
-        self._report(Action.MOVED, name, target)
+        self._report(FileAction.MOVED, name, target)
 
     def delete(self, name):
         (self.now / name).unlink()
-        self._report(Action.DELETED, name)
+        self._report(FileAction.DELETED, name)
 
     def noise(self, name, more=0):
         return self.dice.randbytes((self.now / name).stat().st_size + more)

@@ -15,7 +15,7 @@ from orchestrator.subjects.ransomware.compare import find_damage
 from orchestrator.subjects.ransomware.undo import Undo
 from orchestrator.subjects.versions.copy_back import FAILED, KEPT, Changes, CopyBack
 from states.subjects.ransomware.damage import ALARM_WEIGHT
-from states.subjects.ransomware.incident import Incident, Touch
+from states.subjects.ransomware.incident import RansomwareIncident, Touch
 from tests.ransomware.files_support import ATTACKS, BOB, Office, overwrite, overwrite_and_rename, replace
 
 
@@ -38,7 +38,9 @@ def attack_until_stopped(office, attack, names):
 
 def incident_of(office, client=BOB):
     began = office.versions[0] + 0.5
-    return Incident("1", time.time(), began, "nas01", client, 1, (), office.watch.touches_since(0) if client else ())
+    return RansomwareIncident(
+        "1", time.time(), began, "nas01", client, 1, (), office.watch.touches_since(0) if client else ()
+    )
 
 
 def undo(office, incident, held=lambda _: "", others=()):

@@ -11,7 +11,7 @@ import pytest
 from attrs import evolve
 
 from orchestrator.config.versions import VersionsSection
-from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.ransomware import enforcer, places, protection, version_check
 from orchestrator.subjects.ransomware.compare import damage_up_to_alarm
 from orchestrator.subjects.ransomware.protection import Protection
@@ -24,14 +24,14 @@ from orchestrator.subjects.versions.settings import GuardSettings, VersionedMoun
 from orchestrator.text.utc_time import format_utc
 from states.model.problem import Severity
 from states.model.when_full import WhenFull
-from states.subjects.ransomware.incident import Client, Incident, Touch, kept_versions, merge_incidents
+from states.subjects.ransomware.incident import Client, RansomwareIncident, Touch, kept_versions, merge_incidents
 from states.subjects.ransomware.mass_change import MARKED_SECONDS, MassChange, marked_versions
 from states.subjects.ransomware.problems import ransomware_problem
 from states.subjects.versions.problems import GuardReport, NamedPool, marked_version_problem
-from states.subjects.versions.room import PoolUse, Room, Snapshots, choose_guard_action
+from states.subjects.versions.room import PoolLevel, PoolUse, Snapshots, choose_guard_action
 from tests.ransomware.files_support import BOB, Office, overwrite
 
-INCIDENT = Incident("1", 2000.0, 1500.0, "nas01", BOB, 20, ("files/a'b\n.txt",), (Touch(1500.0, "files/a"),))
+INCIDENT = RansomwareIncident("1", 2000.0, 1500.0, "nas01", BOB, 20, ("files/a'b\n.txt",), (Touch(1500.0, "files/a"),))
 
 
 @pytest.fixture
@@ -125,7 +125,7 @@ def test_the_nodes_count_together(office, guard):
     for node, own in ((other, names[:19]), (guard, names[19:38])):
         for name in own:
             overwrite(office, name)
-        judge_all(node, Action.WROTE, own)
+        judge_all(node, FileAction.WROTE, own)
     assert not guard.incidents + other.incidents
     hear_from(other, guard)
     assert [(one.client, one.count) for one in guard.incidents] == [(BOB, 38)]
@@ -135,9 +135,9 @@ def test_damage_counts_against_the_last_writer(office, guard):
     names, anna = office.fill()[:25], Client("anna", "10.0.0.6")
     for name in names:
         overwrite(office, name)
-        guard.judge.hear(FileEvent(time.time() - 1, Action.WROTE, anna, f"files/{name}"))
-    judge_all(guard, Action.WROTE, names)
-    judge_all(guard, Action.CREATED, ["other"] * 50)
+        guard.judge.hear(FileEvent(time.time() - 1, FileAction.WROTE, anna, f"files/{name}"))
+    judge_all(guard, FileAction.WROTE, names)
+    judge_all(guard, FileAction.CREATED, ["other"] * 50)
     assert [one.client for one in guard.incidents] == [BOB]
 
 
@@ -146,7 +146,7 @@ def test_a_mass_deletion_marks_the_version_before_it_on_both_nodes_and_locks_nob
     for name in names[:60]:
         office.delete(name)
     other = Protection(guard.settings, "nas02", office.versions, guard.mounted)
-    judge_all(other, Action.DELETED, names[:60])
+    judge_all(other, FileAction.DELETED, names[:60])
     hear_from(other, guard)
     first, later = office.versions[0], int(time.time()) + 1
     marked = Protection(guard.settings, "nas01").marked([first - 1, first, later])
@@ -155,9 +155,9 @@ def test_a_mass_deletion_marks_the_version_before_it_on_both_nodes_and_locks_nob
 
 def test_a_marked_version_gives_way_last_and_stops_nobody():
     there, order = Snapshots([1, 2, 3], marked=frozenset([1])), []
-    assert choose_guard_action(Room.LOW, there, 10**7, 1, WhenFull.GIVE_WAY).delete == 2
+    assert choose_guard_action(PoolLevel.LOW, there, 10**7, 1, WhenFull.GIVE_WAY).delete == 2
     while there.versions:
-        action = choose_guard_action(Room.SHORT, there, 10**7, 1, WhenFull.GIVE_WAY)
+        action = choose_guard_action(PoolLevel.SHORT, there, 10**7, 1, WhenFull.GIVE_WAY)
         order.append((action.delete, action.stop_writes))
         there = evolve(there, versions=[at for at in there.versions if at != action.delete])
     assert order == [(2, False), (3, False), (1, False)]
@@ -185,7 +185,7 @@ def test_a_damaged_record_is_skipped(guard):
 
 def test_copies_merge_in_any_order():
     other = evolve(INCIDENT, touches=(Touch(1600.0, "files/b", "files/c"),), restored_at=3000.0)
-    (merged,) = merge_incidents([INCIDENT, Incident.from_json(json.loads(json.dumps(other.to_json())))])
+    (merged,) = merge_incidents([INCIDENT, RansomwareIncident.from_json(json.loads(json.dumps(other.to_json())))])
     assert [merged] == merge_incidents([other, INCIDENT])
     assert (len(merged.touches), merged.is_undecided) == (2, False)
 

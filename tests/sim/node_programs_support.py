@@ -31,7 +31,7 @@ from orchestrator.subjects.versions import convert, failed_pool, pair, restore, 
 from orchestrator.subjects.versions.paths import PathInMount
 from states.subjects.backup.record import BackupRecord, GoodBackup
 from states.subjects.backup.restore import StoredBackup
-from states.subjects.ransomware.incident import Client, Incident
+from states.subjects.ransomware.incident import Client, RansomwareIncident
 from states.subjects.versions.failed_pool import PoolOnDisk
 from states.subjects.versions.layout import BackingVolume
 from states.subjects.versions.problems import GuardReport, NamedPool
@@ -40,7 +40,7 @@ from states.subjects.versions.room import PoolUse
 GIB, OLD_VERSION, STORED = 1 << 30, 1_700_000_000, "2026-01-31T21:00:00Z"
 ABILITIES = {"versions": VersionsSection(), "backup": BackupSection("/mnt/backups", "a-password")}
 
-INCIDENT = Incident(
+INCIDENT = RansomwareIncident(
     "one", OLD_VERSION + 9, OLD_VERSION + 1, NAMES[0], Client("bob", "192.0.2.31"), 20, ("files/offer",)
 )
 CHANGES = {"counts": {"changed": 1}, "listed": [], "written_bytes": 1, "seen": 1}

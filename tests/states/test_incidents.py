@@ -18,7 +18,7 @@ from states.subjects.history.incident_words import (
     summarize_incident,
 )
 from states.subjects.history.incidents import IncidentKind, history_from_records
-from states.subjects.history.periods import Service, start_of_open_outage
+from states.subjects.history.periods import ServiceLevel, start_of_open_outage
 from states.subjects.history.records import (
     MAX_TEXT_CHARACTERS,
     WRITES_WAITED,
@@ -114,7 +114,7 @@ def test_a_node_that_is_shut_out_does_not_prolong_the_outage():
 
 def test_a_lost_node_that_is_found_serving_had_an_outage_while_its_writes_waited():
     history = told(*watch("x", NOW, (0, WELL), (100, LOST), (102, LOST | {"waited_until": 105.0}), (400, WELL)))
-    assert (outages(history), history.seconds(Service.UNKNOWN)) == ([(100, 105)], 295)
+    assert (outages(history), history.seconds(ServiceLevel.UNKNOWN)) == ([(100, 105)], 295)
     assert words(history.incidents[0]).startswith("a was lost. Clients were not served for at least 5 s.")
 
 
@@ -123,7 +123,7 @@ def test_a_supervisor_that_died_with_its_node_dates_the_outage():
     assert outages(told(*watch("a", 100, (0, WELL), on_node=True), *after)) == [(101, 710)]
     for elsewhere in (watch("admin1", 100, (0, WELL)), watch("a", 100, (0, WELL), on_node=True, ended=True)):
         history = told(*elsewhere, *after)
-        assert (outages(history), history.seconds(Service.UNWATCHED)) == ([(700, 710)], 600)
+        assert (outages(history), history.seconds(ServiceLevel.UNWATCHED)) == ([(700, 710)], 600)
         assert not history.outages[0].exact
 
 
@@ -175,7 +175,11 @@ def test_a_restarted_supervisor_finds_the_outage_that_it_has_just_left(ago, last
 
 def test_time_without_a_supervisor_is_neither_served_nor_an_outage():
     history = told(*watch("x", 2000, (1000, WELL), (1900, STOPPED)))
-    assert [history.seconds(one) for one in (Service.SERVED, Service.OUTAGE, Service.UNWATCHED)] == [900, 100, 9000]
+    assert [history.seconds(one) for one in (ServiceLevel.SERVED, ServiceLevel.OUTAGE, ServiceLevel.UNWATCHED)] == [
+        900,
+        100,
+        9000,
+    ]
     assert not history.incidents[0].ongoing
     assert summarize_history(told()) == "No supervisor has recorded anything about this time."
 
@@ -208,7 +212,7 @@ def test_hours_without_ssh_before_an_outage_are_not_part_of_it():
 )
 def test_only_what_a_person_asked_for_is_planned(conditions, planned, unplanned):
     history = told(*watch("x", NOW, (0, WELL), *conditions))
-    assert (history.seconds(Service.PLANNED), history.seconds(Service.OUTAGE)) == (planned, unplanned)
+    assert (history.seconds(ServiceLevel.PLANNED), history.seconds(ServiceLevel.OUTAGE)) == (planned, unplanned)
 
 
 def test_an_alarm_that_stands_for_long_does_not_swallow_an_outage():
@@ -271,7 +275,7 @@ def test_a_fence_ack_is_told_although_no_supervisor_watched_and_a_harmless_comma
 
 def test_a_period_counts_its_own_part_of_an_outage_and_tells_all_of_it():
     history = told(*watch("x", NOW, (0, WELL), (100, STOPPED), (200, WELL), (900, STOPPED)), since=150.0, until=350.0)
-    assert (outages(history), history.seconds(Service.OUTAGE), history.availability) == ([(100, 200)], 50, 0.75)
+    assert (outages(history), history.seconds(ServiceLevel.OUTAGE), history.availability) == ([(100, 200)], 50, 0.75)
 
 
 def test_a_service_that_flaps_is_one_incident_of_bounded_length():
@@ -327,7 +331,7 @@ def test_an_outage_while_no_supervisor_ran_is_told_from_the_nodes_evidence(cause
     assert record_from_json(record_to_json(record)) == record
     history = told(*GAP, record)
     (incident,) = history.incidents
-    assert (outages(history), history.seconds(Service.UNWATCHED)) == ([(1010, 1035)], 175)
+    assert (outages(history), history.seconds(ServiceLevel.UNWATCHED)) == ([(1010, 1035)], 175)
     assert words(incident).startswith("a knows why. Clients were not served for about 25 s.")
 
 

@@ -12,7 +12,7 @@ from states.model.goal import Step
 from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
 from states.rules.invariants import RULES
-from states.subjects.growth.steps import ENLARGE_DISK, TABLE, WIPE, Disk, NewSize, Size
+from states.subjects.growth.steps import ENLARGE_DISK, TABLE, WIPE, NamedDisk, NewSize, Size
 from states.subjects.splitbrain.steps import SAVE
 
 
@@ -37,12 +37,12 @@ def test_a_step_takes_only_the_arguments_of_its_kind():
     step = Step.on_request(TABLE, Size.SMALL_DISK, ENLARGE_DISK, "a", "r0", args=NewSize(4))
     assert step.arguments(NewSize).kib == 4
     with pytest.raises(TypeError):
-        step.arguments(Disk)
-    for wrong in (None, "4", Disk("/dev/vdb")):
+        step.arguments(NamedDisk)
+    for wrong in (None, "4", NamedDisk("/dev/vdb")):
         with pytest.raises(TypeError):
             Step.from_row(step.row, "a", "r0", args=wrong)
 
 
 def test_a_step_cannot_be_requested_in_another_state():
     with pytest.raises(ValueError, match="wipe"):
-        Step.on_request(TABLE, Size.AS_WISHED, WIPE, "a", "r0", args=Disk("/dev/vdb"))
+        Step.on_request(TABLE, Size.AS_WISHED, WIPE, "a", "r0", args=NamedDisk("/dev/vdb"))

@@ -21,8 +21,8 @@ from states.subjects.versions.room import DAY_SECONDS as DAY
 from states.subjects.versions.room import (
     MIB,
     GuardAction,
+    PoolLevel,
     PoolUse,
-    Room,
     Snapshots,
     choose_guard_action,
     parse_pool_status,
@@ -35,16 +35,16 @@ from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, OLD, ONE, OTHER
 @pytest.mark.parametrize(
     ("pool", "unwritten", "room"),
     [
-        (use(11), 0, Room.ENOUGH),
-        (use(9), 0, Room.LOW),
-        (use(4), 0, Room.SHORT),
-        (use(0.9), 0, Room.LAST),
-        (use(11), 7 * GIB, Room.SHORT),
-        (use(11), 50 * GIB, Room.SHORT),
-        (use(50, 75), 0, Room.LOW),
-        (use(50, 85), 0, Room.SHORT),
-        (use(50, 95), 0, Room.LAST),
-        (PoolUse(GIB, 60 << 20, 10), 0, Room.SHORT),
+        (use(11), 0, PoolLevel.ENOUGH),
+        (use(9), 0, PoolLevel.LOW),
+        (use(4), 0, PoolLevel.SHORT),
+        (use(0.9), 0, PoolLevel.LAST),
+        (use(11), 7 * GIB, PoolLevel.SHORT),
+        (use(11), 50 * GIB, PoolLevel.SHORT),
+        (use(50, 75), 0, PoolLevel.LOW),
+        (use(50, 85), 0, PoolLevel.SHORT),
+        (use(50, 95), 0, PoolLevel.LAST),
+        (PoolUse(GIB, 60 << 20, 10), 0, PoolLevel.SHORT),
     ],
 )
 def test_data_metadata_and_unwritten_pages_count(pool, unwritten, room):
@@ -53,14 +53,14 @@ def test_data_metadata_and_unwritten_pages_count(pool, unwritten, room):
 
 def test_a_pool_that_fills_fast_is_short_sooner_but_only_if_it_is_nearly_full():
     found = [use(free).room_for_guard(0, speed * GIB) for free, speed in ((15, 1), (15, 2), (25, 9), (0.5, 2))]
-    assert found == [Room.ENOUGH, Room.SHORT, Room.ENOUGH, Room.LAST]
+    assert found == [PoolLevel.ENOUGH, PoolLevel.SHORT, PoolLevel.ENOUGH, PoolLevel.LAST]
 
 
 def test_the_kernels_status_is_read():
     said = "3 512/2048 1000/1600 - out_of_data_space discard_passdown queue_if_no_space - 512"
     assert parse_pool_status(1600 * 128, said) == PoolUse(1600 << 16, 600 << 16, 25.0, "out_of_data_space")
-    assert parse_pool_status(128, "Fail").room() is Room.LAST
-    assert parse_pool_status(128, "Fail").room_for_guard(0) is Room.ENOUGH
+    assert parse_pool_status(128, "Fail").room() is PoolLevel.LAST
+    assert parse_pool_status(128, "Fail").room_for_guard(0) is PoolLevel.ENOUGH
     with pytest.raises(ValueError, match="without a size"):
         parse_pool_status(128, "0 0/0 0/0 - rw")
 
@@ -72,18 +72,18 @@ def chosen_action(room, versions, policy, **more):
 @pytest.mark.parametrize(
     ("room", "versions", "more", "action"),
     [
-        (Room.ENOUGH, [OLD, NEWEST], {}, GuardAction()),
-        (Room.LOW, [NEWEST, OLD], {}, GuardAction(OLD)),
-        (Room.LOW, [RECENT, NEWEST], {}, GuardAction()),
-        (Room.LOW, [OLD], {}, GuardAction()),
-        (Room.LOW, [OLD, NEWEST], {"in_use": OLD}, GuardAction()),
-        (Room.LOW, [RECENT, NEWEST], {"backup_at": NOW}, GuardAction(ends_backup=True)),
-        (Room.SHORT, [OLD, NEWEST], {}, GuardAction(OLD, stop_writes=True)),
-        (Room.SHORT, [RECENT, NEWEST], {}, GuardAction(stop_writes=True)),
-        (Room.LAST, [RECENT, NEWEST], {}, GuardAction(RECENT, is_loss=True, stop_writes=True)),
-        (Room.LAST, [RECENT, NEWEST], {"in_use": RECENT}, GuardAction(NEWEST, is_loss=True, stop_writes=True)),
-        (Room.LAST, [RECENT], {"in_use": RECENT}, GuardAction(RECENT, is_loss=True, stop_writes=True)),
-        (Room.LAST, [], {}, GuardAction()),
+        (PoolLevel.ENOUGH, [OLD, NEWEST], {}, GuardAction()),
+        (PoolLevel.LOW, [NEWEST, OLD], {}, GuardAction(OLD)),
+        (PoolLevel.LOW, [RECENT, NEWEST], {}, GuardAction()),
+        (PoolLevel.LOW, [OLD], {}, GuardAction()),
+        (PoolLevel.LOW, [OLD, NEWEST], {"in_use": OLD}, GuardAction()),
+        (PoolLevel.LOW, [RECENT, NEWEST], {"backup_at": NOW}, GuardAction(ends_backup=True)),
+        (PoolLevel.SHORT, [OLD, NEWEST], {}, GuardAction(OLD, stop_writes=True)),
+        (PoolLevel.SHORT, [RECENT, NEWEST], {}, GuardAction(stop_writes=True)),
+        (PoolLevel.LAST, [RECENT, NEWEST], {}, GuardAction(RECENT, is_loss=True, stop_writes=True)),
+        (PoolLevel.LAST, [RECENT, NEWEST], {"in_use": RECENT}, GuardAction(NEWEST, is_loss=True, stop_writes=True)),
+        (PoolLevel.LAST, [RECENT], {"in_use": RECENT}, GuardAction(RECENT, is_loss=True, stop_writes=True)),
+        (PoolLevel.LAST, [], {}, GuardAction()),
     ],
 )
 def test_the_guard_that_stops_writes(room, versions, more, action):
@@ -93,20 +93,20 @@ def test_the_guard_that_stops_writes(room, versions, more, action):
 @pytest.mark.parametrize(
     ("room", "versions", "more", "action"),
     [
-        (Room.LOW, [OLD, RECENT, NEWEST], {}, GuardAction(OLD)),
-        (Room.LOW, [OLD, RECENT, NEWEST], {"expired": {RECENT}}, GuardAction(RECENT)),
-        (Room.LOW, [RECENT, NEWEST], {"backup_at": NOW}, GuardAction()),
-        (Room.SHORT, [RECENT, NEWEST], {}, GuardAction(RECENT)),
-        (Room.SHORT, [NEWEST], {}, GuardAction(NEWEST)),
-        (Room.SHORT, [RECENT, NEWEST], {"backup_at": NOW}, GuardAction(RECENT)),
-        (Room.SHORT, [RECENT, NEWEST], {"backup_at": OLD}, GuardAction(ends_backup=True)),
-        (Room.SHORT, [], {"backup_at": NOW}, GuardAction(ends_backup=True)),
-        (Room.LAST, [NEWEST], {"backup_at": OLD}, GuardAction(NEWEST, ends_backup=True)),
-        (Room.LOW, [RECENT, NEWEST], {"kept": {RECENT}}, GuardAction(NEWEST)),
-        (Room.SHORT, [OLD, NEWEST], {"kept": {OLD}}, GuardAction(NEWEST)),
-        (Room.SHORT, [OLD], {"kept": {OLD}, "backup_at": NOW}, GuardAction(ends_backup=True)),
-        (Room.SHORT, [OLD], {"kept": {OLD}}, GuardAction(stop_writes=True)),
-        (Room.LAST, [OLD], {"kept": {OLD}}, GuardAction(OLD, is_loss=True, stop_writes=True)),
+        (PoolLevel.LOW, [OLD, RECENT, NEWEST], {}, GuardAction(OLD)),
+        (PoolLevel.LOW, [OLD, RECENT, NEWEST], {"expired": {RECENT}}, GuardAction(RECENT)),
+        (PoolLevel.LOW, [RECENT, NEWEST], {"backup_at": NOW}, GuardAction()),
+        (PoolLevel.SHORT, [RECENT, NEWEST], {}, GuardAction(RECENT)),
+        (PoolLevel.SHORT, [NEWEST], {}, GuardAction(NEWEST)),
+        (PoolLevel.SHORT, [RECENT, NEWEST], {"backup_at": NOW}, GuardAction(RECENT)),
+        (PoolLevel.SHORT, [RECENT, NEWEST], {"backup_at": OLD}, GuardAction(ends_backup=True)),
+        (PoolLevel.SHORT, [], {"backup_at": NOW}, GuardAction(ends_backup=True)),
+        (PoolLevel.LAST, [NEWEST], {"backup_at": OLD}, GuardAction(NEWEST, ends_backup=True)),
+        (PoolLevel.LOW, [RECENT, NEWEST], {"kept": {RECENT}}, GuardAction(NEWEST)),
+        (PoolLevel.SHORT, [OLD, NEWEST], {"kept": {OLD}}, GuardAction(NEWEST)),
+        (PoolLevel.SHORT, [OLD], {"kept": {OLD}, "backup_at": NOW}, GuardAction(ends_backup=True)),
+        (PoolLevel.SHORT, [OLD], {"kept": {OLD}}, GuardAction(stop_writes=True)),
+        (PoolLevel.LAST, [OLD], {"kept": {OLD}}, GuardAction(OLD, is_loss=True, stop_writes=True)),
     ],
 )
 def test_the_guard_that_gives_way(room, versions, more, action):
@@ -115,7 +115,9 @@ def test_the_guard_that_gives_way(room, versions, more, action):
 
 def test_a_guard_that_may_never_stop_writes_deletes_the_kept_version_last():
     for versions, victim in (([OLD, NEWEST], NEWEST), ([OLD], OLD)):
-        assert chosen_action(Room.SHORT, versions, "delete-versions", kept={OLD}) == GuardAction(victim, is_loss=True)
+        assert chosen_action(PoolLevel.SHORT, versions, "delete-versions", kept={OLD}) == GuardAction(
+            victim, is_loss=True
+        )
 
 
 @pytest.mark.parametrize(
@@ -288,7 +290,7 @@ def test_a_loss_of_the_future_is_no_alarm_for_ever():
 
 
 def test_a_version_of_the_future_stays_and_takes_no_place_from_the_others():
-    assert chosen_action(Room.LOW, [OLD, FUTURE], "give-way") == GuardAction()
+    assert chosen_action(PoolLevel.LOW, [OLD, FUTURE], "give-way") == GuardAction()
     assert expired_versions([OLD, RECENT, FUTURE], NOW, 1, 0, 0) == [OLD]
     assert expired_versions([OLD, RECENT, FUTURE], NOW, 1, 2, 0) == []
     assert expired_versions([OLD, RECENT, NEWEST], 0, 1, 0, 0) == []  # a clock that has lost its time

@@ -21,7 +21,7 @@ from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.files import guard_settings
 from orchestrator.subjects.versions.pair import VersionedPair
 from orchestrator.subjects.versions.paths import format_time
-from states.subjects.ransomware.incident import Incident
+from states.subjects.ransomware.incident import RansomwareIncident
 from states.subjects.versions.hidden import Hiding, decide, merge_hidings
 from states.subjects.versions.problems import GuardReport, NamedPool, version_problems
 from tests.everyday.pair_support import Pair
@@ -203,7 +203,7 @@ def test_the_damage_of_ransomware_to_a_hidden_file_is_found(office):
     office.mount(LATER)
     office.says("versions", "hide", "described/hr")
     office.first.run("cd /mnt/all/hr && head -c $(stat -c %s list.txt) /dev/urandom 1<>list.txt", check=True)
-    incident = Incident("one", LATER + 900, LATER + 800, office.first.name, None, 20, ())
+    incident = RansomwareIncident("one", LATER + 900, LATER + 800, office.first.name, None, 20, ())
     request = json.dumps({"incidents": [incident.to_json()], "writes": False, "compares": True})
     said = office.first.run('"$@"', *places.on_node_program("ransomware"), "undo", request, check=True).stdout
     assert json.loads(said)["result"]["listed"] == [["changed", "files/all/hr/list.txt", ""]]

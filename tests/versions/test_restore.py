@@ -21,7 +21,7 @@ from click.testing import CliRunner
 
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.subjects.audit import command as audit
-from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.audit.search import Found
 from orchestrator.subjects.versions import command as cli
 from orchestrator.subjects.versions import guard, on_node, places, restoring, spelling
@@ -286,7 +286,7 @@ def test_the_list_names_the_version_that_has_the_present_content_and_no_other(of
     ],
 )
 def test_audit_advises_a_restore_only_from_a_version_that_has_the_file(office, monkeypatch, name, advice):
-    event = FileEvent(AT + 60, Action.DELETED, Client("bob", "10.0.0.9"), f"files/a/office/Briefe/{name}")
+    event = FileEvent(AT + 60, FileAction.DELETED, Client("bob", "10.0.0.9"), f"files/a/office/Briefe/{name}")
     (office.now / "Briefe" / name).unlink(missing_ok=True)
     monkeypatch.setattr(audit, "connect_to_nodes", lambda config, **_: nullcontext(Mock(config=config)))
     monkeypatch.setattr(

@@ -31,7 +31,7 @@ from orchestrator.supervisor.listeners.http_server import HttpRequest, HttpServe
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.web import PageAccessGuard, StatusWebSite
 from orchestrator.web.site import static_file_names
-from states.subjects.ransomware.incident import Client, Incident
+from states.subjects.ransomware.incident import Client, RansomwareIncident
 from states.subjects.ransomware.problems import ransomware_problem
 from tests.supervisor.pictures import SPLIT, START, cluster, snapshot
 from tests.support.stack_cluster import away, facts_of
@@ -148,7 +148,7 @@ async def test_a_change_is_told_at_once_and_only_what_has_changed(tmp_path: Path
 @pytest.mark.parametrize("has_password", [False, True])
 async def test_names_of_people_and_files_are_only_for_somebody_who_has_logged_in(tmp_path, has_password):
     (tmp_path / "password").write_text(PASSWORD)
-    incident = Incident("1", START, START, "nas01", Client("bob", "10.0.0.7"), 20, ("files/salaries.ods",))
+    incident = RansomwareIncident("1", START, START, "nas01", Client("bob", "10.0.0.7"), 20, ("files/salaries.ods",))
     async with serving(tmp_path, PageAccessGuard(tmp_path / "password" if has_password else None)) as server:
         server.metrics.on_snapshot(snapshot(cluster(tmp_path), alarms=(ransomware_problem("r0", [incident], {}, str),)))
         async with listening(server, f"Authorization: Bearer {PASSWORD}\r\n") as page, server.client() as client:

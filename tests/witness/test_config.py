@@ -9,7 +9,7 @@ from orchestrator.errors import ConfigError
 from orchestrator.subjects.witness.files import guard_digest
 from orchestrator.subjects.witness.parse import witness_facts
 from states.subjects.installation.facts import Installed
-from states.subjects.witness.facts import NO_WITNESS, Guard, RoundOutcome, WatchdogKind
+from states.subjects.witness.facts import NO_WITNESS, GuardFacts, RoundOutcome, WatchdogKind
 from tests.installation.settings_support import GFS2, NODES, SERVICE, on_a_node, written
 from tests.witness.config_support import SECTION, WITNESSED, loaded
 
@@ -54,7 +54,7 @@ def test_a_look_is_read(tmp_path):
     }
     found = witness_facts(said | {"witness-runs": "", "guard-runs": ""}, config, "fs2")
     assert (found.has_won, found.wait_seconds, found.answers, found.routed_through_peer) == (True, 17, True, True)
-    assert found.guard == Guard(WatchdogKind.SOFTWARE, 5, "/dev/watchdog1")
+    assert found.guard == GuardFacts(WatchdogKind.SOFTWARE, 5, "/dev/watchdog1")
     assert (found.guard_files, found.enrolled) == (Installed.SAME, Installed.OTHER)
     stopped = witness_facts(said, config, "fs2")
     assert (stopped.answers, stopped.trouble, stopped.guard) == (

@@ -20,7 +20,7 @@ from states.subjects.installation.facts import Installed
 from states.subjects.witness.arbiter import WITNESS
 from states.subjects.witness.facts import (
     NO_WITNESS,
-    Guard,
+    GuardFacts,
     RoundOutcome,
     WatchdogKind,
     WatchdogLimit,
@@ -37,7 +37,7 @@ GOAL = evolve(
     resources=(evolve(on_nodes_support.GOAL.resources[0], arbiter=WITNESS),),
     stack=evolve(on_nodes_support.GOAL.stack, arbiter=WITNESS),
 )
-GUARD = Guard(WatchdogKind.HARDWARE, 5.0)
+GUARD = GuardFacts(WatchdogKind.HARDWARE, 5.0)
 OPEN = WitnessOnNode(
     "r", wait_seconds=18, answers=True, guard=GUARD, guard_files=Installed.SAME, enrolled=Installed.SAME
 )
@@ -100,7 +100,7 @@ def test_the_rounds_are_brought_in_order(first, second, steps):
     assert repaired(pair(first, second))[0] == steps
 
 
-@pytest.mark.parametrize(("guard", "seconds"), [(GUARD, 18), (Guard(WatchdogKind.NONE), 9), (None, 9)])
+@pytest.mark.parametrize(("guard", "seconds"), [(GUARD, 18), (GuardFacts(WatchdogKind.NONE), 9), (None, 9)])
 def test_the_wait_follows_from_the_losers_values(guard, seconds):
     assert winners_wait_seconds(4.0, guard) == seconds
 
@@ -192,7 +192,7 @@ def test_forecasts_and_alarms_know_the_witness():
     [
         ({"boot_id": "0123abcd"}, f"the witness runs on {ONE}"),
         ({"routed_through_peer": True}, f"{ONE} reaches the witness through {OTHER}"),
-        ({"guard": Guard(WatchdogKind.SOFTWARE, 5.0)}, "its watchdog is softdog"),
+        ({"guard": GuardFacts(WatchdogKind.SOFTWARE, 5.0)}, "its watchdog is softdog"),
         ({"guard": evolve(GUARD, limit=WatchdogLimit.NOWAYOUT)}, "its watchdog cannot be stopped"),
         ({"answers": False, "fault": WitnessFault.REFUSES}, f"the witness refuses the login of {ONE}"),
         ({"answers": False, "fault": WitnessFault.UNFIT}, "the witness cannot record a decision"),

@@ -15,12 +15,12 @@ from attrs import frozen
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_to_nodes
-from orchestrator.cli.moments import FORMS, Moment
+from orchestrator.cli.moments import FORMS, MomentOption
 from orchestrator.config import Config
 from orchestrator.config.validate_versions import served_folders
 from orchestrator.errors import ConfigError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.audit.log import Search, fold
 from orchestrator.subjects.audit.search import Found, search_logs
 from orchestrator.subjects.flusher.samba_lines import is_audited
@@ -44,8 +44,8 @@ class WayBack:
 @click.command()
 @click.argument("path", required=False)
 @click.option("--user", "who", metavar="NAME", default="", help="Only this user, or this machine or address.")
-@click.option("--since", type=Moment(), help=f"Only from then on: {FORMS}.")
-@click.option("--until", type=Moment(), help="Only up to then.")
+@click.option("--since", type=MomentOption(), help=f"Only from then on: {FORMS}.")
+@click.option("--until", type=MomentOption(), help="Only up to then.")
 @click.option("--deleted", is_flag=True, help="Only what was deleted or moved.")
 @click.option(
     "--last", "most", type=click.IntRange(1, 100_000), default=50, metavar="N", help="So many lines. Default: 50."
@@ -70,7 +70,7 @@ def audit(
     if not settings.rules.audit_days:
         raise ConfigError(f"no such log is kept, because {config.path} has audit_days = 0 in [versions]")
     place, text = _path_or_text(config, path or "")
-    actions = (Action.DELETED.value, Action.MOVED.value) if deleted else ()
+    actions = (FileAction.DELETED.value, FileAction.MOVED.value) if deleted else ()
     search = Search(place, text, who, since or 0.0, 1e12 if until is None else until, actions)
     found, way_back = anyio.run(partial(run_with_busy_notice, "searching", partial(_search, config, search, most)))
     if not found.since:
@@ -135,11 +135,11 @@ def _table(config: Config, found: Found) -> str:
 async def _way_back(remote: NodeScriptRunner, search: Search, found: Found) -> WayBack:
     """Return what undoes the last event if that is a deletion. A folder is emptied before it is deleted, so the version
     is from before the first deletion in it."""
-    if not found.events or (last := found.events[-1][0]).action is not Action.DELETED:
+    if not found.events or (last := found.events[-1][0]).action is not FileAction.DELETED:
         return WayBack()
     is_above = fold(search.path).startswith(f"{fold(last.path)}/")
     path = last.path + search.path[len(last.path) :] if is_above else last.path
-    deletions = (one for one, _ in found.events if one.action is Action.DELETED and last.at - one.at < 3600)
+    deletions = (one for one, _ in found.events if one.action is FileAction.DELETED and last.at - one.at < 3600)
     began = min((one.at for one in deletions if f"{one.path}/".startswith(f"{path}/")), default=last.at)
     config, typed, (mount, *names) = remote.config, as_typed(remote.config, path), path.split("/")
     pair, bring_back = await look_at_versions(remote), "To bring back what was deleted last"

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from attrs import Factory, define, evolve
 
-from orchestrator.subjects.audit.events import CHANGES, Action, FileEvent
+from orchestrator.subjects.audit.events import CHANGES, FileAction, FileEvent
 from states.subjects.ransomware.incident import Client
 
 RIGHT_TO_DELETE, MAXIMUM_ALLOWED = 0x10000 | 0x10000000, 0x02000000
@@ -43,25 +43,25 @@ class Deleters:
         """Yield the changes, and the opens that may explain a deletion. A deletion that its client has not surely asked
         for becomes DELETED_AT_CLOSE. It comes right after the last open that could have asked for it."""
         for event in events:
-            if event.action is Action.DELETED:
+            if event.action is FileAction.DELETED:
                 yield from self._explain(event)
                 continue
             self._note(event)
-            if event.action is not Action.OPENED:
+            if event.action is not FileAction.OPENED:
                 yield event
         for path in [path for path, one in self.waiting.items() if not 0 <= now - one.at < WAIT_SECONDS]:
             yield self.waiting.pop(path)
 
     def _note(self, event: FileEvent) -> None:
         opener = self._openers.get(event.path)
-        if event.action is Action.MOVED:
+        if event.action is FileAction.MOVED:
             self._forget(event.target)
             if self._forget(event.path) and opener:
                 self._remember(_Opener(evolve(opener.event, path=event.target), opener.is_sure))
         elif event.access & (RIGHT_TO_DELETE | MAXIMUM_ALLOWED):
             is_sure = bool(event.access & RIGHT_TO_DELETE)
-            self._remember(_Opener(evolve(event, action=Action.OPENED), is_sure))
-            if is_sure and event.action is Action.OPENED:  # Explorer creates each copy with that right
+            self._remember(_Opener(evolve(event, action=FileAction.OPENED), is_sure))
+            if is_sure and event.action is FileAction.OPENED:  # Explorer creates each copy with that right
                 self.waiting[event.path] = event
         elif event.access and opener and opener.event.pid == event.pid:
             opener.is_sure = False
@@ -77,7 +77,7 @@ class Deleters:
         return self._openers.pop(path, None)
 
     def _explain(self, deletion: FileEvent) -> list[FileEvent]:
-        opener, at_close = self._forget(deletion.path), evolve(deletion, action=Action.DELETED_AT_CLOSE)
+        opener, at_close = self._forget(deletion.path), evolve(deletion, action=FileAction.DELETED_AT_CLOSE)
         if opener is None:
             return [at_close]
         is_own = opener.is_sure and (opener.event.pid, opener.event.client) == (deletion.pid, deletion.client)
@@ -86,7 +86,7 @@ class Deleters:
 
 def changes_among(logged: Sequence[FileEvent]) -> list[FileEvent]:
     """Return the changes in a part of one log, without the deletions whose client that part does not tell."""
-    named = name_deleters(logged, [one for one in logged if one.action is Action.OPENED])
+    named = name_deleters(logged, [one for one in logged if one.action is FileAction.OPENED])
     return [one for one in named if one.action in CHANGES and one.client != UNKNOWN_CLIENT]
 
 
@@ -97,9 +97,9 @@ def name_deleters(events: Iterable[FileEvent], opens: Iterable[FileEvent]) -> It
     for one in sorted(opens, key=lambda one: one.at):
         by_path.setdefault(one.path, []).append(one)
     for event in events:
-        if event.action is not Action.DELETED_AT_CLOSE:
+        if event.action is not FileAction.DELETED_AT_CLOSE:
             yield event
             continue
         opened = by_path.get(event.path, [])
         before = [one for one in opened if one.at <= event.at + CLOCK_ERROR_SECONDS]
-        yield evolve(event, action=Action.DELETED, client=before[-1].client if before else UNKNOWN_CLIENT)
+        yield evolve(event, action=FileAction.DELETED, client=before[-1].client if before else UNKNOWN_CLIENT)

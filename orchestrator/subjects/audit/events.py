@@ -21,7 +21,7 @@ UNFIT_FOR_LISTS = re.compile(r'^[@+&]|["%\x00-\x1f]')
 ESCAPES = {"\\": "\\\\", "\t": "\\t", "\n": "\\n"}
 
 
-class Action(Enum):
+class FileAction(Enum):
     """The value stands in the log and in JSON. A search makes DELETED of the last two: see `deleters.py`."""
 
     CREATED = "created"
@@ -32,7 +32,7 @@ class Action(Enum):
     DELETED_AT_CLOSE = "deleted-at-close"
 
 
-CHANGES = (Action.CREATED, Action.WROTE, Action.MOVED, Action.DELETED)
+CHANGES = (FileAction.CREATED, FileAction.WROTE, FileAction.MOVED, FileAction.DELETED)
 
 
 @frozen
@@ -41,7 +41,7 @@ class FileEvent:
     an open has asked for. The log lacks these two."""
 
     at: float
-    action: Action
+    action: FileAction
     client: Client
     path: str
     target: str = ""
@@ -56,9 +56,11 @@ def parse_samba_line(line: str, at: float, mounts: Mapping[str, str], guest: str
     if found is None or (action := _action_of(found)) is None:
         return None
     path, target = (path_in_mount(one, mounts) for one in (found["path"], found["target"] or ""))
-    if action is Action.MOVED and NEW_FOLDER in path:  # an open that makes a folder only if it is missing tells no more
-        action, path, target = Action.CREATED, target, ""
-    if not path or (action is Action.MOVED and not target) or NEW_FOLDER in path or path.endswith(":$DATA"):
+    if (
+        action is FileAction.MOVED and NEW_FOLDER in path
+    ):  # an open that makes a folder only if it is missing tells no more
+        action, path, target = FileAction.CREATED, target, ""
+    if not path or (action is FileAction.MOVED and not target) or NEW_FOLDER in path or path.endswith(":$DATA"):
         return None
     user, address = found["user"], found["address"]
     is_known = user not in ("", guest) and not user.startswith(UNPROVEN) and not UNFIT_FOR_LISTS.search(user)
@@ -67,15 +69,15 @@ def parse_samba_line(line: str, at: float, mounts: Mapping[str, str], guest: str
     return FileEvent(at, action, client, path, target, int(found["pid"]), int(found["access"] or "0", 16))
 
 
-def _action_of(found: re.Match[str]) -> Action | None:
+def _action_of(found: re.Match[str]) -> FileAction | None:
     if found["operation"] in WRITE_OPERATIONS:
-        return Action.WROTE
+        return FileAction.WROTE
     if found["operation"] != "create_file":
-        return {"renameat": Action.MOVED, "unlinkat": Action.DELETED}.get(found["operation"])
+        return {"renameat": FileAction.MOVED, "unlinkat": FileAction.DELETED}.get(found["operation"])
     if found["disposition"] == "create":
-        return Action.CREATED
+        return FileAction.CREATED
     truncates = found["disposition"] in ("supersede", "overwrite", "overwrite_if")
-    return Action.WROTE if found["kind"] == "file" and truncates else Action.OPENED
+    return FileAction.WROTE if found["kind"] == "file" and truncates else FileAction.OPENED
 
 
 def path_in_mount(path: str, mounts: Mapping[str, str]) -> str:
@@ -104,6 +106,6 @@ def parse_log_line(line: str) -> FileEvent | None:
     """Return None for a line that a power cut has damaged."""
     try:
         at, action, user, address, machine, path, target = map(_unescape, line.split("\t"))
-        return FileEvent(float(at), Action(action), Client(user, address, machine), path, target)
+        return FileEvent(float(at), FileAction(action), Client(user, address, machine), path, target)
     except ValueError:
         return None

@@ -11,7 +11,7 @@ from pathlib import Path
 from attrs import Factory, define, frozen
 
 from orchestrator.subjects.audit.deleters import WAIT_SECONDS
-from orchestrator.subjects.audit.events import CHANGES, Action, FileEvent, escape, format_log_line, parse_log_line
+from orchestrator.subjects.audit.events import CHANGES, FileAction, FileEvent, escape, format_log_line, parse_log_line
 from states.subjects.ransomware.incident import Client
 from states.subjects.versions.room import DAY_SECONDS, MIB
 
@@ -42,7 +42,7 @@ class AuditLog:
         new = [one for one in events if self.days and not self._is_repeated(one)]
         if not new:
             return
-        on_time = (one.at for one in new if one.action is not Action.OPENED)
+        on_time = (one.at for one in new if one.action is not FileAction.OPENED)
         part, at = self._part, int(next(on_time, new[0].at + WAIT_SECONDS))
         if part is None or not part.exists() or not 0 <= at - int(part.stem) < DAY_SECONDS or _is_full(part):
             self.folder.mkdir(0o700, parents=True, exist_ok=True)
@@ -52,12 +52,12 @@ class AuditLog:
             file.write(os.fsencode("".join(map(format_log_line, new))))
 
     def _is_repeated(self, event: FileEvent) -> bool:
-        if len(self._written) > 10_000 or event.action is Action.MOVED:
+        if len(self._written) > 10_000 or event.action is FileAction.MOVED:
             self._written.clear()
-        if event.action is Action.OPENED:
+        if event.action is FileAction.OPENED:
             return False
         who, at = self._written.pop(event.path, ("", 0.0))
-        is_write = event.action in (Action.WROTE, Action.CREATED)  # a new folder is reported twice
+        is_write = event.action in (FileAction.WROTE, FileAction.CREATED)  # a new folder is reported twice
         is_repeated = is_write and who == event.client.key and 0 <= event.at - at < REPEAT_SECONDS
         if is_write:
             self._written[event.path] = event.client.key, at if is_repeated else event.at
@@ -105,7 +105,7 @@ class Search:
         wanted = (
             [f"\t{escape('/'.join(names))}", *(f"{one}{end}" for one in above for end in "\t\n")],
             [escape(fold(self.text))],
-            [escape(fold(self.who)), f"\t{Action.DELETED_AT_CLOSE.value}\t"] if self.who else [""],
+            [escape(fold(self.who)), f"\t{FileAction.DELETED_AT_CLOSE.value}\t"] if self.who else [""],
             [f"\t{one}" for one in self.actions] or [""],
         )
         pieces = [[re.split(rb"[\x80-\xff]+", os.fsencode(one)) for one in choices] for choices in wanted]
@@ -137,10 +137,10 @@ class Search:
     def _matches(self, event: FileEvent) -> bool:
         paths, is_at_close = (
             [fold(one) for one in (event.path, event.target) if one],
-            event.action is Action.DELETED_AT_CLOSE,
+            event.action is FileAction.DELETED_AT_CLOSE,
         )
-        action = Action.DELETED if is_at_close else event.action
-        path, takes_folder = f"{fold(self.path)}/", action in (Action.MOVED, Action.DELETED)
+        action = FileAction.DELETED if is_at_close else event.action
+        path, takes_folder = f"{fold(self.path)}/", action in (FileAction.MOVED, FileAction.DELETED)
         has_path = any(f"{one}/".startswith(path) or (takes_folder and path.startswith(f"{one}/")) for one in paths)
         return (
             self.since <= event.at <= self.until

@@ -8,7 +8,7 @@ from typing import Any
 from attrs import asdict
 
 from orchestrator.subjects.audit import places
-from orchestrator.subjects.audit.events import Action
+from orchestrator.subjects.audit.events import FileAction
 from orchestrator.subjects.audit.log import Search, log_parts
 from orchestrator.subjects.versions.answers import answer
 
@@ -19,7 +19,7 @@ def search(most: int, only_paths: list[str] | None = None, **wanted: Any) -> dic
     asked, paths, found = Search(**wanted), set(only_paths or ()), []
     for one in (one for one in asked.events_in(places.LOG_DIR) if not paths or one.path in paths):
         found.append({**asdict(one), "action": one.action.value})
-        most -= not (asked.who and one.action is Action.DELETED_AT_CLOSE)
+        most -= not (asked.who and one.action is FileAction.DELETED_AT_CLOSE)
         if not most:
             break
     return {"events": found, "since": next((int(one.stem) for one in log_parts(places.LOG_DIR)), None)}

@@ -11,7 +11,7 @@ from attrs import asdict, frozen
 from orchestrator.errors import StepFailedError
 from orchestrator.node_call import ask_each
 from orchestrator.subjects.audit.deleters import CLOCK_ERROR_SECONDS, WAIT_SECONDS, name_deleters
-from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.audit.log import Search
 from orchestrator.subjects.versions.node_commands import run_on_node
 from orchestrator.transport import Transport
@@ -37,11 +37,11 @@ async def search_logs(transport: Transport, nodes: Sequence[str], search: Search
     """Return the newest `most` events that match."""
     found = await _ask(transport, nodes, search, most=most + 1)
     events, failures = found.events, found.failures
-    if unnamed := [one for one, _ in events if one.action is Action.DELETED_AT_CLOSE]:
+    if unnamed := [one for one, _ in events if one.action is FileAction.DELETED_AT_CLOSE]:
         paths = sorted({one.path for one in unnamed})
         since = unnamed[0].at - LONGEST_OPEN_SECONDS
         until = unnamed[-1].at + CLOCK_ERROR_SECONDS + WAIT_SECONDS  # an open is written so late, perhaps to a new part
-        for_opens = Search(commonpath(paths), since=since, until=until, actions=(Action.OPENED.value,))
+        for_opens = Search(commonpath(paths), since=since, until=until, actions=(FileAction.OPENED.value,))
         opens = await _ask(transport, list(found.since), for_opens, most=MOST_OPENS, only_paths=paths)
         named = name_deleters((one for one, _ in events), (one for one, _ in opens.events))
         events = [(one, node) for one, (_, node) in zip(named, events, strict=True) if search.is_by(one.client)]
@@ -60,7 +60,7 @@ async def _ask(transport: Transport, nodes: Sequence[str], search: Search, **lim
             return
         since[node] = answer["since"]
         for one in reversed(answer["events"]):
-            event = FileEvent(one["at"], Action(one["action"]), Client(**one["client"]), one["path"], one["target"])
+            event = FileEvent(one["at"], FileAction(one["action"]), Client(**one["client"]), one["path"], one["target"])
             events.append((event, node))
 
     await ask_each(nodes, ask)

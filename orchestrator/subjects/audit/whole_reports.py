@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from attrs import Factory, define
 
-from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.flusher.on_node.reports import CONTINUED, MARK
 
 BEGINNING = re.compile(rf"{MARK}\|(\d+)\|")
@@ -54,8 +54,10 @@ def _paths_in(line: str) -> list[str]:
 def without_repetitions(events: Iterable[FileEvent]) -> Iterator[FileEvent]:
     """Leave out each write that follows a write of the same smbd to the same file, and the second report of a new
     folder."""
-    last: dict[tuple[int, str], Action] = {}
+    last: dict[tuple[int, str], FileAction] = {}
     for event in events:
-        if event.action not in (Action.WROTE, Action.CREATED) or event.action is not last.get((event.pid, event.path)):
+        if event.action not in (FileAction.WROTE, FileAction.CREATED) or event.action is not last.get(
+            (event.pid, event.path)
+        ):
             yield event
         last[event.pid, event.path] = event.action

@@ -17,7 +17,7 @@ from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config
 from orchestrator.cli.invocation import carry_out_job, note_complete_restore
-from orchestrator.cli.moments import FORMS, Moment
+from orchestrator.cli.moments import FORMS, MomentOption
 from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, StepFailedError
@@ -57,7 +57,7 @@ json_option = click.option("--json", "as_json", is_flag=True, help="Print the re
 
 @click.command("find")
 @click.argument("text")
-@click.option("--since", type=Moment(), help=f"Search only the backups from then on, and do not ask: {FORMS}.")
+@click.option("--since", type=MomentOption(), help=f"Search only the backups from then on, and do not ask: {FORMS}.")
 @json_option
 @click.pass_obj
 def find_files(obj: dict[str, Path | None], text: str, since: float | None, as_json: bool) -> int:

@@ -25,7 +25,7 @@ from states.model.goal import RefusalKind, Refused
 from states.model.remedy import STATUS, Advice
 from states.model.state_enums import Layer
 from states.subjects.backup.attempts import lost_attempt, without_stale_failure
-from states.subjects.backup.causes import CACHE, NOT_FOUND, SIGNS, Cause
+from states.subjects.backup.causes import CACHE, NOT_FOUND, SIGNS, BackupCause
 from states.subjects.backup.problems import BACKUP_FAILED, explain_failure
 from states.subjects.backup.record import (
     BackupRecord,
@@ -108,7 +108,7 @@ class BackupNodes:
             "node": node,
             "environment": {**self.section.environment, **access},
             "secrets": self.section.secrets,
-            "signs": {"full": SIGNS[Cause.FULL], "missing": SIGNS[Cause.MISSING]},
+            "signs": {"full": SIGNS[BackupCause.FULL], "missing": SIGNS[BackupCause.MISSING]},
             "cache": CACHE,
             "job_folder": FILE_JOB_DIR if about_files else RECORD_PATHS["BACKUP_JOB_DIR"],
             "record_file": RECORD_PATHS["BACKUPS_FILE"],

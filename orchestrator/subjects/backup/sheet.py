@@ -19,7 +19,7 @@ from orchestrator.text.write_toml import toml_key, toml_value
 from states.health.last_tests import last_successes
 from states.model.facts import ClusterFacts
 from states.model.size_format import format_size
-from states.subjects.backup.causes import Cause, diagnose
+from states.subjects.backup.causes import BackupCause, diagnose
 from states.subjects.backup.problems import EXPLANATIONS
 
 HEADING = """\
@@ -68,11 +68,11 @@ async def try_repository(nodes: BackupNodes, known: KnownBackups) -> SheetTrial:
         await nodes.call(list(known.copies)[-1], "the trial of the sheet", "try_repository")
     except NodeFailedError as error:
         cause, seen = diagnose(error.failure)
-        if cause is Cause.MISSING and known.record.backup is None:
+        if cause is BackupCause.MISSING and known.record.backup is None:
             return SheetTrial(None, "there is no repository yet", "after `orchestrate backups now`,")
         why, task = (words.format(node=error.failure.node) for words in EXPLANATIONS[cause])
-        why += f": {sanitize_text(seen)}" if cause is Cause.UNKNOWN else ""
-        is_wrong = cause in (Cause.WRONG_PASSWORD, Cause.LOGIN_REFUSED, Cause.MISSING)
+        why += f": {sanitize_text(seen)}" if cause is BackupCause.UNKNOWN else ""
+        is_wrong = cause in (BackupCause.WRONG_PASSWORD, BackupCause.LOGIN_REFUSED, BackupCause.MISSING)
         return SheetTrial(False if is_wrong else None, why, f"{task}. Then")
     return SheetTrial(True)
 

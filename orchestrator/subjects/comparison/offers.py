@@ -13,7 +13,7 @@ from orchestrator.config import Config
 from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.subjects.comparison.parse import parse_exports, parse_samba_sections
-from orchestrator.subjects.comparison.run import LIMIT_SECONDS, Served, replicated_mounts, what_is_served
+from orchestrator.subjects.comparison.run import LIMIT_SECONDS, ComparedServer, replicated_mounts, what_is_served
 from orchestrator.subjects.shares.trial import try_own_shares
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -22,7 +22,7 @@ from states.model.facts import ClusterFacts
 from states.model.problem import Problem
 from states.model.state_enums import Layer
 from states.subjects.comparison.facts import NodeSetup, Settings
-from states.subjects.comparison.offers import Folder, NodeOffers, Offer, Storage, offer_problems
+from states.subjects.comparison.offers import NodeOffers, Offer, OfferedFolder, Storage, offer_problems
 
 SCRIPT = strip_shell_comments(
     read_scripts("node/look.sh", "subjects/comparison/look.sh", "subjects/comparison/offers.sh")
@@ -43,14 +43,16 @@ async def offer_findings(config: Config, transport: Transport, facts: ClusterFac
         for node in config.storage_nodes
         if all(facts.node(node).layer(f"mount {name}").state is Layer.UP for name in config.filesystem)
     ]
-    fixed_nfs = [Served((config.nfs.node,), ("nfs-server",))] if config.nfs.node in mounted else []
+    fixed_nfs = [ComparedServer((config.nfs.node,), ("nfs-server",))] if config.nfs.node in mounted else []
     found: list[Problem] = []
     for served in (*what_is_served(config, facts, ()), *fixed_nfs):
         found += await check_offers(config, transport, served, mounted if config.filesystem else [served.serving])
     return found
 
 
-async def check_offers(config: Config, transport: Transport, served: Served, mounted: list[str]) -> list[Problem]:
+async def check_offers(
+    config: Config, transport: Transport, served: ComparedServer, mounted: list[str]
+) -> list[Problem]:
     """Ask the nodes of `served` for their shares and exports, and return the problems. `mounted`: the nodes that have
     the replicated mounts. What cluster.toml describes is judged by its layers."""
     if not (served.has_unit("samba") or served.has_unit("nfs")):
@@ -61,7 +63,7 @@ async def check_offers(config: Config, transport: Transport, served: Served, mou
 
 
 async def _read_offers(
-    config: Config, transport: Transport, served: Served, mounted: list[str], node: str
+    config: Config, transport: Transport, served: ComparedServer, mounted: list[str], node: str
 ) -> NodeOffers:
     async def ask(*calls: tuple[str, ...]) -> OutputSections | None:
         values = shlex.quote("\n".join(replicated_mounts(config))), shlex.quote(served.mounted * (node in mounted))
@@ -79,7 +81,9 @@ async def _read_offers(
     rows = [line.split() for line in (seen.get("folders") or "").splitlines()] if seen else []
     if len(rows) != len(paths):
         return evolve(found, unread=(*found.unread, "its folders have not answered in time"))
-    folders = {path: Folder(Storage(place), exists == "yes") for path, (place, exists) in zip(paths, rows, strict=True)}
+    folders = {
+        path: OfferedFolder(Storage(place), exists == "yes") for path, (place, exists) in zip(paths, rows, strict=True)
+    }
     there = {path for path, one in folders.items() if one.exists and found.has_mounts}
     refusals, untried = await try_own_shares(config, transport, node, shares, there)
     return evolve(

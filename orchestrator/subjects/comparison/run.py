@@ -28,7 +28,7 @@ LIMIT_SECONDS = 30.0
 
 
 @frozen
-class Served:
+class ComparedServer:
     """A service, or the Samba of the shared file systems. `serving`: the one node that serves it now, if any.
     `mounted`: its mount, if that works there."""
 
@@ -54,7 +54,7 @@ async def compare_nodes(
     return worst_first(dict.fromkeys(found))
 
 
-def what_is_served(config: Config, facts: ClusterFacts, services: Collection[str]) -> Iterator[Served]:
+def what_is_served(config: Config, facts: ClusterFacts, services: Collection[str]) -> Iterator[ComparedServer]:
     """Yield each service, and the Samba of the shared file systems, with the nodes to ask. A node on which something
     hangs is left out, because a move away from that node must not wait."""
     nodes = [
@@ -69,13 +69,13 @@ def what_is_served(config: Config, facts: ClusterFacts, services: Collection[str
         section = config.service[name]
         serving = next((node.name for node in nodes if node.side(section.resource).role is Role.PRIMARY), "")
         works = serving and facts.node(serving).layer(f"mount {name}").state is Layer.UP
-        yield Served(names, tuple(section.units), serving, section.mount if works else "")
+        yield ComparedServer(names, tuple(section.units), serving, section.mount if works else "")
     if config.filesystem and config.share and config.samba.clustering != "none":
         units = ("smbd", "nfs-server") if config.nfs_address else ("smbd",)
-        yield Served(tuple(name for name in names if name in (config.samba.serve_on or names)), units)
+        yield ComparedServer(tuple(name for name in names if name in (config.samba.serve_on or names)), units)
 
 
-async def compare_served(transport: Transport, config: Config, served: Served) -> list[Problem]:
+async def compare_served(transport: Transport, config: Config, served: ComparedServer) -> list[Problem]:
     """Read the setup of each node of `served`, compare the setups, and return the problems. A single node is compared
     with itself, which leaves only its own risks."""
     salt, setups = secrets.token_hex(16), dict[str, NodeSetup]()
@@ -106,7 +106,7 @@ def replicated_mounts(config: Config) -> tuple[str, ...]:
     return *of_services, *(one.mount for one in config.filesystem.values())
 
 
-def _script(config: Config, served: Served, node: str) -> str:
+def _script(config: Config, served: ComparedServer, node: str) -> str:
     mounted = served.mounted if node == served.serving else ""
     look_samba = "look_owners_samba_setup" if config.server_name else "look_samba_setup"
     calls: dict[tuple[str, ...], object] = {

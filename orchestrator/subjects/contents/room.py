@@ -37,7 +37,7 @@ class Use:
 
 
 @frozen
-class LargeFile:
+class SizedFile:
     """`path`: as people type it."""
 
     path: str
@@ -46,7 +46,7 @@ class LargeFile:
 
 
 @frozen
-class Room:
+class RoomReport:
     """`at`: the time of the version that was read; None for the live files. `since`: that of the earlier version. The
     lists have the largest first. `unread`: why each of some paths could not be read."""
 
@@ -59,7 +59,7 @@ class Room:
     shares: list[Use]
     folders: list[Use]
     owners: list[Use]
-    largest_files: list[LargeFile]
+    largest_files: list[SizedFile]
     unread: dict[str, str]
 
 
@@ -85,7 +85,7 @@ async def measure_room(
     place: PathInMount,
     since: float | None,
     show: Callable[[str, int, int], None],
-) -> Room:
+) -> RoomReport:
     """Raises ConfigError and StepFailedError."""
     tree, earlier = choose_trees(config, trees, place.mount, since)
     served = folders_in(config, place.mount)
@@ -120,7 +120,7 @@ async def measure_room(
     folders = {path: shown(path) for one in (now, before) if one for path in one["folders"] if path != one["start"]}
     inner = [(name, path) for path, name in folders.items() if path not in share_paths.values()]
     in_folders = partial(_uses, now["folders"], before and before["folders"])
-    return Room(
+    return RoomReport(
         tree.node,
         tree.at,
         earlier.at if earlier else None,
@@ -130,7 +130,7 @@ async def measure_room(
         in_folders(list(share_paths.items())),
         in_folders(inner),
         _uses(now["owners"], before and before["owners"], [(name, uid) for uid, name in names.items()]),
-        [LargeFile(shown(path), size, names[str(uid)]) for size, path, uid in now["largest"]],
+        [SizedFile(shown(path), size, names[str(uid)]) for size, path, uid in now["largest"]],
         {shown(path): why for path, why in now["unread"]},
     )
 

@@ -12,12 +12,12 @@ from attrs import asdict
 
 from orchestrator.cli.common import connect_to_nodes, read_config
 from orchestrator.cli.invocation import carry_out_job
-from orchestrator.cli.moments import FORMS, Moment
+from orchestrator.cli.moments import FORMS, MomentOption
 from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.config import Config
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job import JobSite
-from orchestrator.subjects.contents.room import Room, Use, measure_room
+from orchestrator.subjects.contents.room import RoomReport, Use, measure_room
 from orchestrator.subjects.contents.trees import look_at_trees, places_of
 from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.files import guard_settings
@@ -31,7 +31,9 @@ LARGEST_ROWS, GROWING_ROWS, PATH_END = 10, 3, 100
 
 @click.command()
 @click.argument("path", required=False)
-@click.option("--since", type=Moment(), help=f"Show the growth since the version of then: {FORMS}. Default: a week.")
+@click.option(
+    "--since", type=MomentOption(), help=f"Show the growth since the version of then: {FORMS}. Default: a week."
+)
 @click.option("--now", is_flag=True, help="Take a version first, so that the figures are those of now.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON, with all folders and owners.")
 @click.pass_obj
@@ -45,7 +47,7 @@ def room(obj: dict[str, Path | None], path: str | None, since: float | None, now
     if now:
         take_version_first(obj, config)
 
-    async def measure() -> tuple[list[Room], dict[str, str]]:
+    async def measure() -> tuple[list[RoomReport], dict[str, str]]:
         async with connect_to_nodes(config, compare=False) as remote:
             trees = await look_at_trees(config, remote.transport)
             rooms = [await measure_room(config, remote.transport, trees, one, since, show) for one in places]
@@ -85,7 +87,7 @@ def _growth(amount: int | None) -> str:
     return "" if not amount else f"{'+' if amount > 0 else '-'}{_size(abs(amount))}"
 
 
-def _parts_of(found: Room, *, asks_growth: bool, is_new: bool) -> Iterator[str]:
+def _parts_of(found: RoomReport, *, asks_growth: bool, is_new: bool) -> Iterator[str]:
     total = found.total
     lines = [
         f"{printable(total.name)} has {_size(total.bytes)} in {total.files:,} {'file' if total.files == 1 else 'files'}."

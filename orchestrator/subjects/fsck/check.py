@@ -9,7 +9,7 @@ from attrs import Factory, define, field
 from orchestrator.errors import failure
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job import JobSite, RowWork, RunningJob, running_job
-from orchestrator.subjects.fsck.checker import Checked, Verdict, run_checker
+from orchestrator.subjects.fsck.checker import Checked, FsckVerdict, run_checker
 from orchestrator.subjects.snapshots.view import ConsistentView, choose_node, consistent_view
 from orchestrator.subjects.symptoms.damage import begin_check, forget_damage, record_damage
 from states.model.job import JobKind
@@ -32,7 +32,7 @@ async def check_while_served(site: JobSite, resource: str) -> list[Checked]:
             "remove_snapshot": RowWork(node, snapshot.aclose),
         }
         await running.follow(CHECK, Check.NEEDS_SNAPSHOT, None, works)
-    if damaged := next((one for one in check.results if one.verdict is Verdict.DAMAGED), None):
+    if damaged := next((one for one in check.results if one.verdict is FsckVerdict.DAMAGED), None):
         found = FileSystemErrors(resource, damaged.mount, "a check of a snapshot has found damage", needs_repair=True)
         await record_damage(transport, nodes, found)
     else:

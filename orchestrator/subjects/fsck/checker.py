@@ -16,7 +16,7 @@ SCRIPT = f"{JOB_SCRIPT}\n{read_scripts('subjects/fsck/fsck.sh')}"
 FSCK_SECONDS = 14 * 86400.0
 
 
-class Verdict(Enum):
+class FsckVerdict(Enum):
     """What the checker has found."""
 
     CLEAN = "clean"
@@ -30,7 +30,7 @@ class Checked:
 
     mount: str
     node: str
-    verdict: Verdict
+    verdict: FsckVerdict
     said: str
 
 
@@ -38,4 +38,4 @@ async def run_checker(transport: Transport, node: str, mount: str, *call: str) -
     """Raises StepFailedError if the checker could not do its work."""
     printed = await NodeShell(transport, node, SCRIPT).call(f"check {mount}", *call, limit=FSCK_SECONDS)
     *lines, verdict = printed.splitlines()
-    return Checked(mount, node, Verdict(verdict), "\n".join(sanitize_text(line) for line in lines if line.strip()))
+    return Checked(mount, node, FsckVerdict(verdict), "\n".join(sanitize_text(line) for line in lines if line.strip()))

@@ -19,7 +19,7 @@ from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.run.job_records import require_no_job
 from orchestrator.subjects.backup.nodes import resources_with_mounts
 from orchestrator.subjects.fsck.check import check_while_served
-from orchestrator.subjects.fsck.checker import Checked, Verdict
+from orchestrator.subjects.fsck.checker import Checked, FsckVerdict
 from orchestrator.subjects.fsck.repair import can_take_version, repair_file_systems, require_repairable
 from orchestrator.text.node_records import RECORD_PATHS
 from states.model.job import JobKind
@@ -60,7 +60,7 @@ def fsck(
         click.echo(json.dumps({"file_systems": documents}))
     else:
         click.echo(add_current_config_flag("\n".join(_describe(name, one) for name, one in found)))
-    return 10 if any(one.verdict is Verdict.DAMAGED for _, one in found) else 0
+    return 10 if any(one.verdict is FsckVerdict.DAMAGED for _, one in found) else 0
 
 
 def _check(obj: dict[str, Path | None], config: Config, resource: str) -> list[Checked]:
@@ -91,9 +91,9 @@ def _repair(obj: dict[str, Path | None], config: Config, resource: str, no_versi
 
 def _describe(resource: str, checked: Checked) -> str:
     log = f"{RECORD_PATHS['FSCK_LOG_FILE']} on {checked.node}"
-    if checked.verdict is Verdict.CLEAN:
+    if checked.verdict is FsckVerdict.CLEAN:
         return f"{checked.mount} has no damage."
-    if checked.verdict is Verdict.CORRECTED:
+    if checked.verdict is FsckVerdict.CORRECTED:
         return (
             f"{checked.mount} is repaired, and is served again. {log} lists the corrections.\n"
             f"Files that have lost their names are in {checked.mount}/lost+found."

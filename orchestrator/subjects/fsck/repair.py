@@ -10,7 +10,7 @@ from orchestrator.errors import RefusedError, failure
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node_call import complaint_of
 from orchestrator.run.job import RowWork, RunningJob, running_job
-from orchestrator.subjects.fsck.checker import Checked, Verdict, run_checker
+from orchestrator.subjects.fsck.checker import Checked, FsckVerdict, run_checker
 from orchestrator.subjects.symptoms.damage import begin_check, forget_damage
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.reach import reach_goal
@@ -101,7 +101,7 @@ class _Repair:
         for mount, device in devices_of_mounts(config, self.running.resource, job.node).items():
             self.typed.screen.show_message(f"Repairing {mount} on {job.node}. With terabytes, that can take hours.")
             checked = await run_checker(transport, job.node, mount, "repair", f"{job.record_name}.job", device)
-            if checked.verdict is Verdict.DAMAGED:
+            if checked.verdict is FsckVerdict.DAMAGED:
                 raise failure(
                     f"fsck could not repair {mount}, which stays unmounted",
                     checked.said.splitlines()[-1],

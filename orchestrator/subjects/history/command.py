@@ -14,7 +14,7 @@ from rich.console import Console
 
 from orchestrator.cli.common import connect_to_nodes, wall_clock
 from orchestrator.cli.journal import journals_on_this_machine
-from orchestrator.cli.moments import FORMS, Moment
+from orchestrator.cli.moments import FORMS, MomentOption
 from orchestrator.config import Config, load
 from orchestrator.errors import ConfigError
 from orchestrator.node_call import ask_each
@@ -49,8 +49,8 @@ EARLIER_SECONDS = 86400.0
 
 
 @click.command()
-@click.option("--since", type=Moment(), default="30d", show_default=True, help=f"From when: {FORMS}.")
-@click.option("--until", type=Moment(), help="Until when, in the same way. Without it: now.")
+@click.option("--since", type=MomentOption(), default="30d", show_default=True, help=f"From when: {FORMS}.")
+@click.option("--until", type=MomentOption(), help="Until when, in the same way. Without it: now.")
 @click.option("-v", "--verbose", is_flag=True, help="Also print the course of each incident, and every backup.")
 @click.option(
     "--html", type=click.Path(dir_okay=False, path_type=Path), help="Write a report for the period to this one file."

@@ -8,7 +8,7 @@ from typing import Protocol
 
 from attrs import frozen
 
-from orchestrator.subjects.placing.on_node import Action, Reason
+from orchestrator.subjects.placing.on_node import PlacingAction, Reason
 from orchestrator.subjects.placing.rights import SavedRights
 
 
@@ -71,7 +71,7 @@ class Placement:
 
     path: str
     kind: FileKind
-    action: Action
+    action: PlacingAction
     placed_as: str = ""
     reason: Reason | None = None
     detail: str = ""
@@ -79,4 +79,4 @@ class Placement:
     @property
     def is_written(self) -> bool:
         """Whether this run creates the name."""
-        return self.action in (Action.NEW, Action.BESIDE)
+        return self.action in (PlacingAction.NEW, PlacingAction.BESIDE)

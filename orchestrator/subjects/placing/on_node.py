@@ -49,7 +49,7 @@ FATAL_ERRORS = (errno.ENOSPC, errno.EIO, errno.EROFS)
 """They would hit every further file, too."""
 
 
-class Action(Enum):
+class PlacingAction(Enum):
     """What becomes of a name."""
 
     NEW = "new"
@@ -406,7 +406,9 @@ class Mount:
             os.fsync(self.workroom.record)
         self.workroom.close()
 
-    def report(self, number: int, action: Action, path: str = "", reason: Reason | None = None, **more: Any) -> None:
+    def report(
+        self, number: int, action: PlacingAction, path: str = "", reason: Reason | None = None, **more: Any
+    ) -> None:
         """Add the result for one name to the answer. `path`: where the name is now."""
         self.results.append(
             {"number": number, "action": action.value, "path": path, "reason": reason and reason.value, **more}
@@ -419,12 +421,12 @@ class Mount:
             yield
         except NotPlacedError as error:
             for number, _ in names:
-                self.report(number, Action.FAILED, reason=error.reason, detail=error.detail)
+                self.report(number, PlacingAction.FAILED, reason=error.reason, detail=error.detail)
         except OSError as error:
             if error.errno in FATAL_ERRORS:
                 raise
             for number, _ in names:
-                self.report(number, Action.FAILED, reason=Reason.SYSTEM_ERROR, detail=error.strerror)
+                self.report(number, PlacingAction.FAILED, reason=Reason.SYSTEM_ERROR, detail=error.strerror)
 
     def enter(self, saved_path: str) -> Folder:
         """Open and return the mount's folder that stands for a saved path. Missing folders are made. The folders above
@@ -482,7 +484,7 @@ class Mount:
                 rename_without_replacing(self.workroom.handle, unnamed, parent.handle, name)
                 folder.handle, folder.changed = os.dup(handle), True
             parent.note_new_entry(name)
-        self.report(saved["number"], Action.BESIDE if attempt else Action.NEW, folder.path, rights.doubt)
+        self.report(saved["number"], PlacingAction.BESIDE if attempt else PlacingAction.NEW, folder.path, rights.doubt)
         return folder
 
     def stage(self, file: dict[str, Any], data: memoryview) -> None:
@@ -516,7 +518,7 @@ class Mount:
         earlier = self.workroom.recorded(number)
         found = folder.find(name_to_try(folder.path, name, label, earlier - 1)) if earlier else None
         if found is not None:  # its owner may have worked on it since
-            self.report(number, Action.EARLIER, join(folder.path, found))
+            self.report(number, PlacingAction.EARLIER, join(folder.path, found))
             return
         for attempt in itertools.count():
             wanted = name_to_try(folder.path, name, label, attempt)
@@ -530,13 +532,13 @@ class Mount:
                     if self.writes:
                         self.workroom.write_record(number, attempt + 1)
                     so_far = self.workroom.bytes_so_far(unnamed_file(file))
-                    action = Action.BESIDE if attempt else Action.NEW
+                    action = PlacingAction.BESIDE if attempt else PlacingAction.NEW
                     self.report(number, action, join(folder.path, wanted), reason, bytes_so_far=so_far)
                     return
             theirs = rights_if_equal(folder, found, file, rights)
             if theirs is not None:
                 reason = None if rights.doubt or theirs.is_same(rights) else Reason.RIGHTS_DIFFER
-                self.report(number, Action.EQUAL, join(folder.path, found), reason)
+                self.report(number, PlacingAction.EQUAL, join(folder.path, found), reason)
                 return
 
     def _link(self, file: dict[str, Any], folder: Folder, name: str) -> Reason | None:

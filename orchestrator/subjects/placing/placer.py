@@ -15,7 +15,7 @@ from orchestrator.node_call import run_program
 from orchestrator.node_program import node_program_argv
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.placing.files import FileKind, FileSource, Pieces, Placement, SourceFile
-from orchestrator.subjects.placing.on_node import Action, Reason
+from orchestrator.subjects.placing.on_node import PlacingAction, Reason
 from orchestrator.subjects.placing.rights import AccountNumbers, SavedRights
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
@@ -200,7 +200,7 @@ class Placer:
             if written:
                 to_send[file] = int(written[0].get("bytes_so_far", 0))
         never = (
-            Placement(path, file.kind, Action.LEFT_OUT, reason=reason)
+            Placement(path, file.kind, PlacingAction.LEFT_OUT, reason=reason)
             for file, reason in left_out.items()
             for path in file.paths
         )
@@ -281,7 +281,7 @@ class Placer:
     def _placement(self, result: dict[str, Any]) -> Placement:
         path, kind = self._names[result["number"]]
         reason = result["reason"] and Reason(result["reason"])
-        return Placement(path, kind, Action(result["action"]), result["path"], reason, result.get("detail", ""))
+        return Placement(path, kind, PlacingAction(result["action"]), result["path"], reason, result.get("detail", ""))
 
 
 def _weight(file: SourceFile, data_bytes: int) -> int:

@@ -33,7 +33,7 @@ TOKEN_MS_IF_VIRTUAL, PING_TIMEOUT_IF_VIRTUAL = 5000, 30
 
 
 @frozen
-class Protection:
+class FencingChoice:
     """What makes a take-over safe: a BMC for each node, a witness, or neither."""
 
     bmcs: Mapping[str, SshDestination] = field(factory=dict)
@@ -51,7 +51,7 @@ class NewPair:
     disks: Mapping[str, FoundDisk]
     addresses: tuple[Address, ...]
     replication: Network
-    protection: Protection
+    protection: FencingChoice
     name: str
     share: str
     drbd_secret: str = field(repr=False)

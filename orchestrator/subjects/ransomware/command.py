@@ -36,7 +36,12 @@ from orchestrator.subjects.versions.pair import VersionedPair
 from orchestrator.subjects.versions.paths import as_typed, format_time
 from orchestrator.subjects.versions.restore import Changes
 from states.model.size_format import format_size
-from states.subjects.ransomware.incident import SPARED_SECONDS, Incident, distinct_incidents, last_good_version
+from states.subjects.ransomware.incident import (
+    SPARED_SECONDS,
+    RansomwareIncident,
+    distinct_incidents,
+    last_good_version,
+)
 from states.subjects.ransomware.mass_change import MARKED_SECONDS
 from states.subjects.ransomware.problems import nodes_that_admit
 from states.subjects.versions.room import DAY_SECONDS
@@ -80,12 +85,12 @@ def ransomware(ctx: click.Context, as_json: bool) -> int:
     return SOMETHING_TO_DO if standing else 0
 
 
-async def _read(config: Config) -> tuple[VersionedPair, list[Incident]]:
+async def _read(config: Config) -> tuple[VersionedPair, list[RansomwareIncident]]:
     async with open_pair(config) as pair:
         return pair, await read_standing(pair)
 
 
-def _incident_to_json(config: Config, pair: VersionedPair, incident: Incident) -> dict[str, object]:
+def _incident_to_json(config: Config, pair: VersionedPair, incident: RansomwareIncident) -> dict[str, object]:
     return {
         "client": incident.client and asdict(incident.client),
         "node": incident.node,
@@ -100,21 +105,21 @@ def _incident_to_json(config: Config, pair: VersionedPair, incident: Incident) -
     }
 
 
-def _nodes_that_admit(pair: VersionedPair, incident: Incident) -> list[str]:
+def _nodes_that_admit(pair: VersionedPair, incident: RansomwareIncident) -> list[str]:
     held = {node: pair.reports[node].locked_out if node in pair.reports else frozenset() for node in pair.reachable}
     return nodes_that_admit(incident, held)
 
 
-def _name_of(incident: Incident) -> str:
+def _name_of(incident: RansomwareIncident) -> str:
     return incident.client.name if incident.client else NO_CLIENT
 
 
-def _argument_for(incident: Incident, standing: Sequence[Incident]) -> str:
+def _argument_for(incident: RansomwareIncident, standing: Sequence[RansomwareIncident]) -> str:
     """What follows a command, so that it decides about this incident alone."""
     return f" {shown(shlex.quote(_name_of(incident)))}" if len(set(map(_name_of, standing))) > 1 else ""
 
 
-def _choose(standing: Sequence[Incident], who: str | None, *, needs_one: bool) -> list[Incident]:
+def _choose(standing: Sequence[RansomwareIncident], who: str | None, *, needs_one: bool) -> list[RansomwareIncident]:
     """Return the incidents of a user or a machine, or else all. Raises click.UsageError."""
     names = sorted(set(map(_name_of, standing)))
     if who is None:
@@ -127,7 +132,7 @@ def _choose(standing: Sequence[Incident], who: str | None, *, needs_one: bool) -
     return chosen
 
 
-def _describe(config: Config, pair: VersionedPair, standing: Sequence[Incident]) -> Iterator[str]:
+def _describe(config: Config, pair: VersionedPair, standing: Sequence[RansomwareIncident]) -> Iterator[str]:
     if pair.is_stopped and standing:
         yield "All clients can only read, because the pool has no other room for the last good version."
     yield from (f"{node} could not be asked." for node in pair.not_asked)
@@ -197,7 +202,7 @@ def restore(obj: Options, who: str | None, only_plan: bool, yes: bool, as_json: 
 
 async def _compare(
     config: Config, who: str | None, *, restores: bool
-) -> tuple[VersionedPair, list[Incident], list[Incident], Changes | None]:
+) -> tuple[VersionedPair, list[RansomwareIncident], list[RansomwareIncident], Changes | None]:
     """Return the standing incidents, the chosen ones, and what a restore would do. A user who waits to be let in does
     not wait for a comparison of all files."""
     async with open_pair(config) as pair:
@@ -214,7 +219,9 @@ def _with_typed_paths(config: Config, changes: Changes) -> Changes:
     return changes | {"listed": [(kind, as_typed(config, path), why) for kind, path, why in changes["listed"]]}
 
 
-def _describe_restored(changes: Changes, incidents: Sequence[Incident], standing: Sequence[Incident]) -> Iterator[str]:
+def _describe_restored(
+    changes: Changes, incidents: Sequence[RansomwareIncident], standing: Sequence[RansomwareIncident]
+) -> Iterator[str]:
     yield f"Restored {sum(changes['counts'].get(kind, 0) for kind in (NEW, CHANGED))} files and folders."
     if FAILED in changes["counts"]:
         yield from lines_of_changes(changes, {FAILED: HEADINGS[FAILED]})

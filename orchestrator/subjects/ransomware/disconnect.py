@@ -28,7 +28,7 @@ file has not changed for so long."""
 POLL_SECONDS = 0.2
 
 
-class Connection(NamedTuple):
+class ClientProcess(NamedTuple):
     """One smbd of this node. `is_shared`: it also serves another user, as for a terminal server."""
 
     pid: int
@@ -36,7 +36,7 @@ class Connection(NamedTuple):
     is_shared: bool
 
 
-def find_connections(clients: Collection[Client]) -> list[Connection]:
+def find_connections(clients: Collection[Client]) -> list[ClientProcess]:
     """Return this node's processes that serve these clients. Raises NodeError and ValueError."""
     sessions, _ = parse_smbstatus(run("smbstatus", "--numeric", "--processes"))
     node = f"{run('ctdb', 'pnn').strip()}:" if any(":" in one.process for one in sessions) else ""
@@ -45,7 +45,7 @@ def find_connections(clients: Collection[Client]) -> list[Connection]:
         own = [one for one in sessions if one.process == process]
         for client in clients:
             if matches := [one for one in own if _is_session_of(client, one)]:
-                found.append(Connection(int(process.removeprefix(node)), client, len(matches) < len(own)))
+                found.append(ClientProcess(int(process.removeprefix(node)), client, len(matches) < len(own)))
     return found
 
 
@@ -58,12 +58,12 @@ def _is_session_of(client: Client, session: SmbSession) -> bool:
         return False
 
 
-def close_changed_shares(connection: Connection) -> None:
+def close_changed_shares(connection: ClientProcess) -> None:
     """Close each share of this smbd in which its user now has other rights. Raises NodeError."""
     run("smbcontrol", str(connection.pid), "close-denied-share", "*")
 
 
-def disconnect(connections: Sequence[Connection], mounts: Sequence[str]) -> dict[Client, list[str]]:
+def disconnect(connections: Sequence[ClientProcess], mounts: Sequence[str]) -> dict[Client, list[str]]:
     """End these connections, and return the files that were still open for writing. Raises NodeError.
 
     Each smbd first answers a ping, and so has read its earlier messages: later it can no longer open smb.conf. In the

@@ -22,7 +22,7 @@ from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.take import take_version
 from states.machines.requests import DECIDE_ON_DAMAGE
 from states.model.job import JobKind
-from states.subjects.ransomware.incident import Incident, kept_versions, merge_incidents
+from states.subjects.ransomware.incident import RansomwareIncident, kept_versions, merge_incidents
 from states.subjects.versions.table import RESTORE, RestoreState
 
 SCRIPT = f"""show_incidents() {{
@@ -41,7 +41,7 @@ deliver() {{ # returns when the guard has applied what comes on stdin
 REPORT_SECONDS = 30.0
 
 
-async def read_standing(pair: VersionedPair) -> list[Incident]:
+async def read_standing(pair: VersionedPair) -> list[RansomwareIncident]:
     """Return the incidents that have not ended, with all that each node knows. Raises StepFailedError."""
     if not pair.reachable:
         raise failure("Nothing is known about ransomware", "no node can be reached", "orchestrate status")
@@ -53,7 +53,7 @@ async def read_standing(pair: VersionedPair) -> list[Incident]:
     return [one for one in merged if not one.ended_at]
 
 
-def restoring_node(pair: VersionedPair, incidents: Sequence[Incident]) -> str:
+def restoring_node(pair: VersionedPair, incidents: Sequence[RansomwareIncident]) -> str:
     """Return a node that serves, and has the last good version. Raises StepFailedError."""
     if not pair.versions:
         raise failure("Nothing can be restored", "there is no version", "orchestrate backups restore PATH")
@@ -62,7 +62,7 @@ def restoring_node(pair: VersionedPair, incidents: Sequence[Incident]) -> str:
 
 async def undo_on_node(
     pair: VersionedPair,
-    incidents: Sequence[Incident],
+    incidents: Sequence[RansomwareIncident],
     progress: Callable[[Changes], None],
     *,
     writes: bool,
@@ -138,7 +138,7 @@ async def end_incidents(site: JobSite, names: Sequence[str], *, is_false_alarm: 
     return pair.reachable
 
 
-async def _decide(site: JobSite, pair: VersionedPair, decided: Sequence[Incident]) -> None:
+async def _decide(site: JobSite, pair: VersionedPair, decided: Sequence[RansomwareIncident]) -> None:
     """Give the decision to each node that answers. Its guard passes it on to one that is off. Writes that were stopped
     only for the last good version go on."""
 

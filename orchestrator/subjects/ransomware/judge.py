@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 
 from attrs import Factory, asdict, astuple, define, frozen
 
-from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.ransomware.samples import Damage
 from orchestrator.subjects.ransomware.watch import ClientWatch, Reader
 from states.subjects.ransomware.incident import Client, Touch
@@ -124,7 +124,7 @@ class Judge:
                     watch.damaged.setdefault(one.damage.path, (one.at, one.damage))
                     told[one.client.key] = watch
                     continue
-                for other in self._watches.values() if one.action is Action.WROTE else ():
+                for other in self._watches.values() if one.action is FileAction.WROTE else ():
                     other.written.discard(one.path)
                 watch.take(one)
         for watch in told.values():

@@ -21,17 +21,17 @@ from orchestrator.subjects.versions.on_node import open_store
 from orchestrator.subjects.versions.restoring import PoolWatch, changes_to_json, restoring
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.store import VersionStore, mount_points
-from states.subjects.ransomware.incident import Incident, kept_versions
+from states.subjects.ransomware.incident import RansomwareIncident, kept_versions
 from states.subjects.versions.room import DAY_SECONDS
 
 
-def _protects_its_files(other: Incident, restored: list[Incident]) -> bool:
+def _protects_its_files(other: RansomwareIncident, restored: list[RansomwareIncident]) -> bool:
     """Whether the owner has yet to decide about it, or has accepted its work since these began."""
     return other.is_undecided or other.accepted_until > min(one.began_at for one in restored) - DAY_SECONDS
 
 
 @define
-class Commands:
+class RansomwareCommands:
     """Each method raises NodeError and OSError."""
 
     settings: GuardSettings
@@ -40,7 +40,7 @@ class Commands:
     def undo(self, incidents: list[dict[str, Any]], writes: bool, compares: bool) -> object:
         """Restore the files of these incidents, and return the changes. Each path begins with the name of its mount.
         `compares`: see `Undo.plan`."""
-        standing, versions = list(map(Incident.from_json, incidents)), self.store.mounted_versions()
+        standing, versions = list(map(RansomwareIncident.from_json, incidents)), self.store.mounted_versions()
         if not versions:
             raise NodeError("it has no version")
         changes, names = Changes(), {one.name for one in standing}
@@ -74,4 +74,4 @@ class Commands:
 
 
 if __name__ == "__main__":
-    sys.exit(answer(getattr(Commands(*open_store()), sys.argv[1]), sys.argv[2]))
+    sys.exit(answer(getattr(RansomwareCommands(*open_store()), sys.argv[1]), sys.argv[2]))

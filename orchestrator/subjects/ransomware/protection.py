@@ -28,7 +28,7 @@ from orchestrator.subjects.versions.places import whole_version
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.text.utc_time import format_utc
 from states.subjects.ransomware.damage import FileSample
-from states.subjects.ransomware.incident import Client, Incident, merge_incidents
+from states.subjects.ransomware.incident import Client, RansomwareIncident, merge_incidents
 from states.subjects.ransomware.mass_change import MARKED_SECONDS, MassChange, marked_versions
 from states.subjects.ransomware.problems import describe_incident
 
@@ -50,7 +50,7 @@ class Protection:
     mounted: Collection[str] = ()
     limits_room: bool = False
     has_news: bool = False
-    incidents: list[Incident] = Factory(records.read_incidents)
+    incidents: list[RansomwareIncident] = Factory(records.read_incidents)
     observed: Observations = Factory(lambda: Observations(mass_changes=records.read_mass_changes()))
     recorder: Recorder = Factory(lambda self: Recorder(self.settings, self._hear), takes_self=True)
     judge: Judge = Factory(
@@ -62,11 +62,11 @@ class Protection:
     enforcer: Enforcer = Factory(
         lambda self: Enforcer([one.real_path for one in self.settings.mounts], self._note_cut), takes_self=True
     )
-    _stored: list[Incident] = Factory(lambda self: self.incidents, takes_self=True)
+    _stored: list[RansomwareIncident] = Factory(lambda self: self.incidents, takes_self=True)
     _stored_changes: frozenset[MassChange] = Factory(lambda self: self.observed.mass_changes, takes_self=True)
     _marks_are_set: bool = False
     _changing: threading.RLock = Factory(threading.RLock)
-    _told: tuple[list[Incident], Observations] = Factory(lambda: ([], Observations()))
+    _told: tuple[list[RansomwareIncident], Observations] = Factory(lambda: ([], Observations()))
     _told_at: float = 0.0
     _recording: BackgroundWork = Factory(lambda: BackgroundWork(5))
     _judging: BackgroundWork = Factory(lambda: BackgroundWork(5))
@@ -105,7 +105,9 @@ class Protection:
     def raise_incident(self, began_at: float, paths: Sequence[str], client: Client | None = None) -> None:
         """Keep the last version before that time, and lock the client out. `paths`: the damaged files."""
         now, examples = time.time(), tuple(paths[:MOST_EXAMPLES])
-        incident = Incident(f"{now:.0f}-{secrets.token_hex(3)}", now, began_at, self.node, client, len(paths), examples)
+        incident = RansomwareIncident(
+            f"{now:.0f}-{secrets.token_hex(3)}", now, began_at, self.node, client, len(paths), examples
+        )
         log(f"ransomware: {describe_incident(incident, format_utc)}")
         self._adopt([incident])
         self._pass_on()
@@ -122,10 +124,10 @@ class Protection:
 
     # -- the records and the lock-out ------------------------------------------------------------------------------------
 
-    def _standing(self) -> list[Incident]:
+    def _standing(self) -> list[RansomwareIncident]:
         return [one for one in self.incidents if not one.ended_at]
 
-    def _incidents_of(self, client: Client) -> list[Incident]:
+    def _incidents_of(self, client: Client) -> list[RansomwareIncident]:
         return [one for one in self.incidents if one.client is not None and one.client.key == client.key]
 
     def _restrictions(self) -> Restrictions:
@@ -133,7 +135,7 @@ class Protection:
         lists = {own: everywhere if own is None else own for own in self.settings.invalid_users}
         return Restrictions(frozenset(one.client for one in self._standing() if one.client), self.limits_room, lists)
 
-    def _adopt(self, copies: Iterable[Incident] = ()) -> None:
+    def _adopt(self, copies: Iterable[RansomwareIncident] = ()) -> None:
         """Merge them with ours, and add what this node has seen their clients do."""
         with self._changing:
             was_decided = {one.name for one in self.incidents if not one.is_undecided}
@@ -164,7 +166,7 @@ class Protection:
         """The inbox is emptied also if the system disk is full, because what it had holds from then on."""
         inbox = list(places.INBOX_DIR.glob("*.json"))
         for path in inbox:
-            self._adopt(map(Incident.from_json, json.loads(path.read_bytes())))
+            self._adopt(map(RansomwareIncident.from_json, json.loads(path.read_bytes())))
         self._hear_other_node()
         self._pass_on()
         incidents, changes, self._marks_are_set = self.incidents, self.observed.mass_changes, False

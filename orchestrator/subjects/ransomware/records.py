@@ -11,33 +11,33 @@ from pathlib import Path
 
 from orchestrator.subjects.ransomware import places
 from orchestrator.subjects.versions.store import read_note, replace_file
-from states.subjects.ransomware.incident import Incident, merge_incidents
+from states.subjects.ransomware.incident import RansomwareIncident, merge_incidents
 from states.subjects.ransomware.mass_change import MassChange
 from states.subjects.versions.room import DAY_SECONDS
 
 KEPT_SECONDS = 90 * DAY_SECONDS
 
 
-def parse_incidents(texts: Iterable[str]) -> Iterator[Incident]:
+def parse_incidents(texts: Iterable[str]) -> Iterator[RansomwareIncident]:
     """A damaged record is skipped, and the other node sends it again."""
     for text in texts:
         try:
-            yield Incident.from_json(json.loads(text))
+            yield RansomwareIncident.from_json(json.loads(text))
         except (ValueError, KeyError, TypeError):
             continue
 
 
-def read_incidents() -> list[Incident]:
+def read_incidents() -> list[RansomwareIncident]:
     """Return all that this node has, the oldest first."""
     return merge_incidents(parse_incidents(map(read_note, places.INCIDENTS_DIR.glob("[!.]*"))))
 
 
-def is_forgotten(incident: Incident) -> bool:
+def is_forgotten(incident: RansomwareIncident) -> bool:
     """An incident that has ended stays for a while, so that a node which was off learns of its end."""
     return bool(incident.ended_at) and time.time() - incident.ended_at > KEPT_SECONDS
 
 
-def write_incidents(incidents: list[Incident], stored: Iterable[Incident]) -> None:
+def write_incidents(incidents: list[RansomwareIncident], stored: Iterable[RansomwareIncident]) -> None:
     """Make the node's records these. `stored`: what the records are now."""
     before = {one.name: one for one in stored}
     for one in incidents:
@@ -48,7 +48,7 @@ def write_incidents(incidents: list[Incident], stored: Iterable[Incident]) -> No
         (places.INCIDENTS_DIR / name).unlink(missing_ok=True)
 
 
-def set_marks(incidents: list[Incident]) -> None:
+def set_marks(incidents: list[RansomwareIncident]) -> None:
     """Set the empty files by which the probes and the backup know of incidents."""
     marks = {
         places.STANDING_FILE: any(not one.ended_at for one in incidents),
@@ -76,7 +76,7 @@ def write_mass_changes(changes: Iterable[MassChange]) -> None:
     replace_file(places.MASS_CHANGES_FILE, json.dumps(sorted(changes)), durably=True)
 
 
-def delivery_script(incidents: Iterable[Incident]) -> str:
+def delivery_script(incidents: Iterable[RansomwareIncident]) -> str:
     """Return a shell script that leaves these in the inbox of the node which runs it."""
     text = json.dumps([one.to_json() for one in incidents])
     return script_that_leaves(places.INBOX_DIR / f"{secrets.token_hex(8)}.json", text)

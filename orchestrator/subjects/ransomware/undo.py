@@ -23,7 +23,7 @@ from orchestrator.subjects.versions.copy_back import FAILED, KEPT, Changes, Copy
 from orchestrator.subjects.versions.places import whole_version
 from orchestrator.subjects.versions.store import read_note, replace_file, run, sync_paths
 from states.subjects.ransomware.damage import looks_saved_again, may_be_damaged, weigh_damage
-from states.subjects.ransomware.incident import Incident, last_good_version
+from states.subjects.ransomware.incident import RansomwareIncident, last_good_version
 
 REPORT_DELAY_SECONDS = 2.0
 """An event gets its time when the guard reads it."""
@@ -37,7 +37,7 @@ def _status(top: Path, path: str) -> os.stat_result | None:
         return status_of(folder, name)
 
 
-def _stopped_at(incident: Incident) -> float:
+def _stopped_at(incident: RansomwareIncident) -> float:
     if incident.client is None:
         return math.inf
     return max((incident.noticed_at, *(one.at for one in incident.touches))) + LOCK_OUT_SECONDS
@@ -63,7 +63,13 @@ class Undo:
     def _old_top(self, at: int) -> Path:
         return whole_version(self.mount, at)
 
-    def plan(self, incidents: Sequence[Incident], others: Sequence[Incident] = (), *, compares: bool = True) -> None:
+    def plan(
+        self,
+        incidents: Sequence[RansomwareIncident],
+        others: Sequence[RansomwareIncident] = (),
+        *,
+        compares: bool = True,
+    ) -> None:
         """`others`: incidents that are decided by themselves, so their files stay. Without `compares`, only an incident
         without a client has all files compared.
 
@@ -79,11 +85,11 @@ class Undo:
         self.sources |= {path: at for path, at in begun.items() if at in self.versions}
         self.kept = {path: why for path, why in self.kept.items() if path not in self.sources | self.leftovers}
 
-    def _touched_paths(self, incidents: Sequence[Incident]) -> set[str]:
+    def _touched_paths(self, incidents: Sequence[RansomwareIncident]) -> set[str]:
         paths = (path for one in incidents for touch in one.touches for path in (touch.path, touch.target))
         return {rest for name, _, rest in (path.partition("/") for path in paths) if name == self.mount}
 
-    def _plan_by_comparison(self, incidents: Sequence[Incident], spared: set[str]) -> None:
+    def _plan_by_comparison(self, incidents: Sequence[RansomwareIncident], spared: set[str]) -> None:
         """Each file comes from the last version in which it is good. The newest version knows the younger files."""
         good = last_good_version(min(incidents, key=lambda one: one.began_at), self.versions)
         for first in () if good is None else dict.fromkeys((good, max(self.versions))):
@@ -95,7 +101,7 @@ class Undo:
                 if damage.now_at != damage.path:
                     self.leftovers[damage.now_at] = damage.path
 
-    def _was_changed_during(self, path: str, incidents: Sequence[Incident]) -> bool:
+    def _was_changed_during(self, path: str, incidents: Sequence[RansomwareIncident]) -> bool:
         """At any other time, a colleague has emptied the file, or has given it another format."""
         found = _status(self.top, path)
         return found is not None and any(
@@ -110,7 +116,7 @@ class Undo:
                 return at
         return first
 
-    def _plan_by_touches(self, incident: Incident) -> None:
+    def _plan_by_touches(self, incident: RansomwareIncident) -> None:
         first_at, first_names, new = dict[str, float](), dict[str, str](), NewFiles(partial(read_sample, self.top))
         for at, *paths in incident.touches:
             path, target = (one.partition("/")[2] for one in paths)

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from attrs import Factory, define
 
-from orchestrator.subjects.audit.events import Action, FileEvent
+from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.ransomware.samples import Damage, NewFiles
 from states.subjects.ransomware.damage import ALARM_WEIGHT, FileSample, is_in_backup_bundle, weigh_by_size, weigh_damage
 from states.subjects.ransomware.incident import Client, Touch
@@ -57,10 +57,10 @@ class ClientWatch:
         if is_in_backup_bundle(event.path):
             return
         first = self._first_names.get(event.path, event.path)
-        if event.action is Action.MOVED:
+        if event.action is FileAction.MOVED:
             self._first_names.pop(event.path, None)
             self._first_names[event.target], self._last_names[first] = first, event.target
-        if event.action in (Action.CREATED, Action.WROTE) or (event.target and event.path in self.written):
+        if event.action in (FileAction.CREATED, FileAction.WROTE) or (event.target and event.path in self.written):
             self.written.add(event.target or event.path)
             self._new.add(event.target or event.path)
         for path in {first, event.target or first}:

@@ -46,7 +46,7 @@ class Situation:
 
 
 @frozen
-class Failure:
+class TrialFailure:
     """The failure of one trial. `times`: how often it was seen again. `at`: when it was last seen."""
 
     said: str
@@ -70,7 +70,7 @@ class Rehearser:
     """As they were before the last run of each trial, and before the last comparison for each service."""
     _comparers: dict[str, DependencyComparer] = Factory(dict)
     _old_copies: set[str] = Factory(set)
-    _failures: dict[Trial, Failure] = Factory(dict)
+    _failures: dict[Trial, TrialFailure] = Factory(dict)
     _untried: dict[str, FailedTrial] = Factory(dict)
     _rehearsed: Situation | None = None
     _running: frozenset[str] = frozenset()
@@ -184,7 +184,7 @@ class Rehearser:
         for trial, words in said.items():
             before = self._failures.pop(trial, None)
             if words:
-                self._failures[trial] = Failure(words, before.times + 1 if before else 0, anyio.current_time())
+                self._failures[trial] = TrialFailure(words, before.times + 1 if before else 0, anyio.current_time())
         self._failures = {one: self._failures[one] for one in trials if one in self._failures}
         self._untried, self._inputs = untried, inputs
         return True

@@ -39,7 +39,7 @@ class StrangerRefusedError(Exception):
     """smbd answers, but admits no anonymous client, or none from this address."""
 
 
-class Connection:
+class LoopConnection:
     """From one of the node's addresses to that same address."""
 
     def __init__(self, line: socket.socket) -> None:
@@ -58,10 +58,10 @@ class Connection:
         return got
 
 
-class SmbSession:
+class AnonymousSession:
     """An anonymous session, which needs no signatures."""
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: LoopConnection) -> None:
         """Log in. Raises StrangerRefusedError and OSError."""
         self._connection, self._sent, self._session = connection, 0, 0
         fixed = struct.pack("<HHHHI16sIHH5H", 36, len(DIALECTS), 1, 0, 0, os.urandom(16), 112, 1, 0, *DIALECTS)
@@ -94,9 +94,9 @@ def _length_in(frame: bytes) -> int:
     return int.from_bytes(frame[1:], "big")
 
 
-def open_shares(connection: Connection, names: list[str]) -> Iterator[str]:
+def open_shares(connection: LoopConnection, names: list[str]) -> Iterator[str]:
     """Yield OPEN or the NT status for each share."""
-    session = SmbSession(connection)
+    session = AnonymousSession(connection)
     for name in names:
         path = f"\\\\{connection.line.getsockname()[0]}\\{name}".encode("utf-16-le")
         status = session.ask(TREE_CONNECT, struct.pack("<HHHH", 9, 0, 72, len(path)) + path)
@@ -108,7 +108,7 @@ def _counted(data: bytes) -> bytes:
     return struct.pack(">I", len(data)) + data + bytes(-len(data) % 4)
 
 
-def _look_up(connection: Connection, path: str) -> int | None:
+def _look_up(connection: LoopConnection, path: str) -> int | None:
     """Return the status of what a mount asks first; None if the server does not speak NFS 4.0. That version needs no
     session, so the server keeps no record of this client."""
     names = [name.encode() for name in path.split("/") if name]
@@ -126,7 +126,7 @@ def _look_up(connection: Connection, path: str) -> int | None:
     return None if status == NO_MINOR_VERSION else status
 
 
-def open_exports(connection: Connection, paths: list[str], admitted: list[str]) -> Iterator[str]:
+def open_exports(connection: LoopConnection, paths: list[str], admitted: list[str]) -> Iterator[str]:
     """Yield OPEN or the NFS status for each export. Where that cannot be asked, yield whether the server lists it.
     `admitted`: the paths that this address may mount. An export with fsid=0 gives all others another path in NFS 4."""
     table = EXPORT_TABLE.read_bytes() if EXPORT_TABLE.exists() else b""
@@ -172,7 +172,7 @@ def _bind_to_reserved_port(line: socket.socket, address: str) -> None:
     raise OSError(errno.EADDRINUSE, "no reserved port is free")
 
 
-def visit(address: str, port: int, count: int, ask: Callable[[Connection], Iterator[str]]) -> list[str]:
+def visit(address: str, port: int, count: int, ask: Callable[[LoopConnection], Iterator[str]]) -> list[str]:
     """Return `count` answers. If the connection fails, that failure is the answer to the questions that are left."""
     answers, failure = [], ""
     try:
@@ -183,7 +183,7 @@ def visit(address: str, port: int, count: int, ask: Callable[[Connection], Itera
             else:
                 line.bind((address, 0))
             line.connect((address, port))
-            for answer in ask(Connection(line)):
+            for answer in ask(LoopConnection(line)):
                 answers.append(answer)
     except StrangerRefusedError:
         failure = NO_STRANGERS

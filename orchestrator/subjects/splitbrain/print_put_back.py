@@ -6,19 +6,19 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from orchestrator.subjects.placing.files import FileKind, Placement
-from orchestrator.subjects.placing.on_node import Action, Reason
+from orchestrator.subjects.placing.on_node import PlacingAction, Reason
 from orchestrator.subjects.splitbrain.put_back import PreparedVolume
 from states.model.size_format import format_size
 
 LISTED_NAMES = 10
 HEADINGS = {
     # before, and afterwards
-    Action.NEW: ("To be put back", "Put back"),
-    Action.BESIDE: ("To be put beside what has that name now", "Put beside what has that name now"),
-    Action.EQUAL: ("Skipped, because the contents are equal",) * 2,
-    Action.EARLIER: ("Put back by an earlier run",) * 2,
-    Action.LEFT_OUT: ("Left out",) * 2,
-    Action.FAILED: ("Cannot be put back", "Not put back"),
+    PlacingAction.NEW: ("To be put back", "Put back"),
+    PlacingAction.BESIDE: ("To be put beside what has that name now", "Put beside what has that name now"),
+    PlacingAction.EQUAL: ("Skipped, because the contents are equal",) * 2,
+    PlacingAction.EARLIER: ("Put back by an earlier run",) * 2,
+    PlacingAction.LEFT_OUT: ("Left out",) * 2,
+    PlacingAction.FAILED: ("Cannot be put back", "Not put back"),
 }
 REASONS = {
     Reason.ACLS_NOT_SAVED: "for the owner alone, because an earlier release did not save the ACLs",

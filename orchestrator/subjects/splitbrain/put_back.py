@@ -16,7 +16,7 @@ from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.job import JobSite, running_job
 from orchestrator.subjects.placing.files import Placement
-from orchestrator.subjects.placing.on_node import Action
+from orchestrator.subjects.placing.on_node import PlacingAction
 from orchestrator.subjects.placing.placer import MountOnNode, Placer, Preview, describe_mount, rights_in
 from orchestrator.subjects.splitbrain.archive import Archive
 from orchestrator.subjects.splitbrain.assess import assess_resources
@@ -180,5 +180,5 @@ async def put_files_back(site: JobSite, archive: str, volumes: list[PreparedVolu
             shown = partial(progress, f"putting files back into {mount.path}")
             place = partial(volume.placer.place, site.remote.transport, volume.preview, shown)
             outcomes.append((volume, await running.take(PUT_BACK, mount.node, place)))
-        running.has_left_files_out = any(one.action is Action.FAILED for _, placed in outcomes for one in placed)
+        running.has_left_files_out = any(one.action is PlacingAction.FAILED for _, placed in outcomes for one in placed)
     return outcomes

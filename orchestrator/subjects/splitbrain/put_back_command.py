@@ -17,7 +17,7 @@ from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.config import Config
 from orchestrator.errors import StepFailedError
 from orchestrator.node.look_at_all import look_at_all_nodes
-from orchestrator.subjects.placing.on_node import Action
+from orchestrator.subjects.placing.on_node import PlacingAction
 from orchestrator.subjects.splitbrain.print_put_back import count_in_words, put_back_as_json, put_back_lines
 from orchestrator.subjects.splitbrain.put_back import (
     Outcomes,
@@ -74,7 +74,7 @@ def put_back(obj: dict[str, Path | None], archive: Path, only_plan: bool, yes: b
         _print_result(outcomes)
     if only_plan and wanted:
         return SOMETHING_TO_DO
-    return StepFailedError.code if any(one.action is Action.FAILED for one in placements) else 0
+    return StepFailedError.code if any(one.action is PlacingAction.FAILED for one in placements) else 0
 
 
 def _print_lines(outcomes: Outcomes, *, done: bool, on_stderr: bool = False) -> None:
@@ -93,7 +93,7 @@ def _print_result(outcomes: Outcomes) -> None:
         click.echo("Other than shown above:")
         _print_lines(surprises, done=True)
     placements = [one for _, placements in outcomes for one in placements]
-    failed = [one for one in placements if one.action is Action.FAILED]
+    failed = [one for one in placements if one.action is PlacingAction.FAILED]
     written = count_in_words([one for one in placements if one.is_written])
     click.echo(f"Put back: {written}." + (f" Not put back: {count_in_words(failed)}." if failed else ""))
 

@@ -47,7 +47,7 @@ from states.model.job import JobKind
 from states.model.size_format import format_size
 from states.rules.jobs import time_of_unfinished_restore
 from states.subjects.versions.problems import GuardReport
-from states.subjects.versions.room import PoolUse, Room, Snapshots
+from states.subjects.versions.room import PoolLevel, PoolUse, Snapshots
 from states.subjects.versions.take import refuse_restore_without_inodes, refuse_restore_without_room
 
 SOMETHING_TO_DO = 10
@@ -152,7 +152,7 @@ def _what_comes_next(report: GuardReport, use: PoolUse, protect_days: int) -> tu
     if report.writable_bytes is not None:
         return "stops writes", report.writable_bytes
     has_old = Snapshots(report.versions, marked=frozenset(report.marked)).unprotected(wall_clock(), protect_days)
-    return "deletes old versions", use.bytes_above(Room.LOW if has_old else Room.SHORT)
+    return "deletes old versions", use.bytes_above(PoolLevel.LOW if has_old else PoolLevel.SHORT)
 
 
 def _why_it_stays(pair: VersionedPair, at: int) -> str:
@@ -543,7 +543,7 @@ def resume(obj: dict[str, Path | None], yes: bool, as_json: bool) -> int:
     config, _ = read_versions_config(obj)
     pair = anyio.run(_read_pair, config)
     pools = [one.pool.use for one in pair.reports.values() if one.pool is not None]
-    has_room = len(pools) == len(pair.reachable) and all(one.room() is Room.ENOUGH for one in pools)
+    has_room = len(pools) == len(pair.reachable) and all(one.room() is PoolLevel.ENOUGH for one in pools)
     if not yes and not has_room:
         confirm_or_abort("The oldest versions are deleted until the pools have room. That can be all of them. Go on?")
     elif not yes and pair.kept:  # a pool that fills fast stops the clients while it still has room

@@ -44,7 +44,14 @@ from orchestrator.supervisor.systemd_notify import notify
 from orchestrator.text.node_records import RECORD_PATHS
 from states.model.when_full import WhenFull
 from states.subjects.ransomware.incident import kept_versions
-from states.subjects.versions.room import DAY_SECONDS, GuardAction, Room, Snapshots, choose_guard_action, writable_bytes
+from states.subjects.versions.room import (
+    DAY_SECONDS,
+    GuardAction,
+    PoolLevel,
+    Snapshots,
+    choose_guard_action,
+    writable_bytes,
+)
 from states.subjects.versions.schedule import QUIET_WRITES_PER_SECOND, expired_versions, is_due
 from states.subjects.versions.write_stop import Writes
 
@@ -151,7 +158,7 @@ class PoolGuard:
             return MOST_PAUSE_SECONDS
         if self.write_stop.state is Writes.STOPPED:
             return STOPPED_PAUSE_SECONDS
-        seconds = volume.use.bytes_above(Room.SHORT) / FASTEST_BYTES_PER_SECOND
+        seconds = volume.use.bytes_above(PoolLevel.SHORT) / FASTEST_BYTES_PER_SECOND
         return min(max(seconds, LEAST_PAUSE_SECONDS), MOST_PAUSE_SECONDS)
 
     # -- at each turn ----------------------------------------------------------------------------------------------------
@@ -188,14 +195,18 @@ class PoolGuard:
     def _choose(self, volume: ThinVolume | None) -> GuardAction:
         if (
             volume is None
-            or (room := volume.use.room_for_guard(unwritten_bytes(), self._bytes_per_second)) is Room.ENOUGH
+            or (room := volume.use.room_for_guard(unwritten_bytes(), self._bytes_per_second)) is PoolLevel.ENOUGH
         ):
             return GuardAction()
         rules, versions = self.settings.rules, self.store.active_versions()
         there, policy = self._snapshots(versions), WhenFull(rules.when_full)
         action = choose_guard_action(room, there, time.time(), rules.protect_days, policy)
-        seconds_left = volume.use.bytes_above(Room.LAST) / max(self._bytes_per_second, 1)
-        if action.delete is None or room is Room.LAST or self.check.may_give_way(action.delete, versions, seconds_left):
+        seconds_left = volume.use.bytes_above(PoolLevel.LAST) / max(self._bytes_per_second, 1)
+        if (
+            action.delete is None
+            or room is PoolLevel.LAST
+            or self.check.may_give_way(action.delete, versions, seconds_left)
+        ):
             return action
         return evolve(action, delete=None)
 
@@ -210,7 +221,7 @@ class PoolGuard:
         try:
             self.write_stop.turn(volume.use.free_bytes if volume else 0, is_pool_full=action.stop_writes)
             if self._writable_bytes is not None and volume is not None:
-                self._writable_bytes = max(volume.use.bytes_above(Room.SHORT) - unwritten_bytes(), 0)
+                self._writable_bytes = max(volume.use.bytes_above(PoolLevel.SHORT) - unwritten_bytes(), 0)
                 writers.show_room(self._writable_bytes)
         except OSError as error:  # versions must still be deleted
             self._stop_failure = f"writes cannot be stopped: {error}"

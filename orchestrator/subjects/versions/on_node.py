@@ -32,7 +32,7 @@ from orchestrator.text.node_parts import PLACES
 from states.subjects.ransomware.incident import kept_versions
 from states.subjects.ransomware.mass_change import marked_versions
 from states.subjects.versions.hidden import Hiding, parse_hidings
-from states.subjects.versions.room import Room, Snapshots
+from states.subjects.versions.room import PoolLevel, Snapshots
 
 BACKUP_END_SECONDS = 120.0
 FOLDER = os.O_RDONLY | os.O_DIRECTORY
@@ -165,13 +165,13 @@ class Commands:
         deleted: list[int] = []
         if (volume := self.store.read_volume()) is None or volume.use.is_broken:
             return deleted  # an error here would keep the other node's clients from writing
-        if volume.use.room() is not Room.ENOUGH:
+        if volume.use.room() is not PoolLevel.ENOUGH:
             self._end_backup()
         versions = self.store.list_snapshots()[0]
         incidents = read_incidents()
         marked = frozenset(marked_versions(read_mass_changes(), incidents, versions, time.time()))
         for at in Snapshots(versions, kept_versions(incidents, versions), marked=marked).in_order_of_loss():
-            if (volume := self.store.read_volume()) is None or volume.use.room() is Room.ENOUGH:
+            if (volume := self.store.read_volume()) is None or volume.use.room() is PoolLevel.ENOUGH:
                 break
             self._delete_by_force(at)
             deleted.append(at)

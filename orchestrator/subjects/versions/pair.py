@@ -24,7 +24,7 @@ from states.rules.jobs import PairChange
 from states.subjects.ransomware.incident import kept_versions
 from states.subjects.ransomware.mass_change import MassChange
 from states.subjects.versions.problems import GuardReport
-from states.subjects.versions.room import Room
+from states.subjects.versions.room import PoolLevel
 from states.subjects.versions.take import refuse_to_lose_kept
 
 
@@ -67,7 +67,7 @@ class VersionedPair:
     def has_room_for(self, written_bytes: int) -> bool:
         """Whether a version can be taken, and so much can be written after it, without any giving way."""
         pools = (one.pool.use for one in self.reports.values() if one.pool is not None)
-        return not self.is_stopped and all(use.bytes_above(Room.SHORT) > written_bytes for use in pools)
+        return not self.is_stopped and all(use.bytes_above(PoolLevel.SHORT) > written_bytes for use in pools)
 
     def serving_node(self, at: int | None = None) -> str:
         """Return a serving node that has the version `at`. Without `at`, return the serving node with the most

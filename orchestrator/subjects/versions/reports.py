@@ -17,7 +17,7 @@ from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.files import volume_of_disk, volume_of_mapper_name
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Outcome, Transport
-from states.subjects.ransomware.incident import Incident
+from states.subjects.ransomware.incident import RansomwareIncident
 from states.subjects.ransomware.mass_change import MassChange
 from states.subjects.versions.problems import GuardReport, NamedPool
 from states.subjects.versions.room import PoolUse, parse_pool_status
@@ -109,7 +109,7 @@ def _parse_report(node: str, text: str) -> GuardReport:
         activation_failure=found.get("activation_failure", ""),
         is_inactive=found.get("is_inactive", False),
         audit_failure=found.get("audit_failure", ""),
-        incidents=tuple(map(Incident.from_json, found.get("incidents", ()))),
+        incidents=tuple(map(RansomwareIncident.from_json, found.get("incidents", ()))),
         gave_way=tuple((at, when) for at, when in found.get("gave_way", ())),
         writable_bytes=found.get("writable_bytes"),
         locked_out=frozenset(found.get("locked_out", ())),

@@ -16,7 +16,7 @@ from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.answers import NodeError, say
 from orchestrator.subjects.versions.copy_back import MOST_COPIED_BYTES, Changes
 from orchestrator.subjects.versions.store import VersionStore, run, unwritten_bytes
-from states.subjects.versions.room import MIB, Room
+from states.subjects.versions.room import MIB, PoolLevel
 
 ASK_POOL_BYTES = 2 * MIB
 NAME_BYTES = 64 << 10
@@ -75,10 +75,12 @@ class PoolWatch:
 
     def _spare_bytes(self) -> int:
         volume = self.store.read_volume()
-        self._has_plenty = volume is not None and volume.use.room(unwritten_bytes() + MOST_COPIED_BYTES) is Room.ENOUGH
-        if volume is None or volume.use.room() is Room.LAST:
+        self._has_plenty = (
+            volume is not None and volume.use.room(unwritten_bytes() + MOST_COPIED_BYTES) is PoolLevel.ENOUGH
+        )
+        if volume is None or volume.use.room() is PoolLevel.LAST:
             return 0
-        return volume.use.bytes_above(Room.LAST) - RESERVE_BYTES
+        return volume.use.bytes_above(PoolLevel.LAST) - RESERVE_BYTES
 
 
 def changes_to_json(changes: Changes) -> dict[str, object]:

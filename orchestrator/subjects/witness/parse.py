@@ -6,7 +6,14 @@ from orchestrator.config.sections import Config
 from orchestrator.subjects.witness.files import enrolment_digest, guard_digest
 from orchestrator.text.output_sections import parse_seconds
 from states.subjects.installation.facts import Installed
-from states.subjects.witness.facts import Guard, RoundOutcome, WatchdogKind, WatchdogLimit, WitnessFault, WitnessOnNode
+from states.subjects.witness.facts import (
+    GuardFacts,
+    RoundOutcome,
+    WatchdogKind,
+    WatchdogLimit,
+    WitnessFault,
+    WitnessOnNode,
+)
 
 OUTCOMES = {one.value: one for one in RoundOutcome}
 WATCHDOGS = {one.value: one for one in WatchdogKind}
@@ -38,11 +45,15 @@ def witness_facts(said: dict[str, str], config: Config, node: str) -> WitnessOnN
     )
 
 
-def _guard(text: str) -> Guard | None:
+def _guard(text: str) -> GuardFacts | None:
     kind, seconds, note = _words(text, 3)
     word, rest = _words(note, 2)
     limit = LIMITS.get(word)
-    return Guard(WATCHDOGS[kind], parse_seconds(seconds), rest if limit else note, limit) if kind in WATCHDOGS else None
+    return (
+        GuardFacts(WATCHDOGS[kind], parse_seconds(seconds), rest if limit else note, limit)
+        if kind in WATCHDOGS
+        else None
+    )
 
 
 def _compare(digest: str | None, expected: str) -> Installed:

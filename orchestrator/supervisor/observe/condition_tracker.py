@@ -40,7 +40,7 @@ def moving_addresses(config: Config) -> tuple[str, ...]:
 
 
 @frozen
-class Recovery:
+class OutageEnd:
     """The last end of an outage: the condition before it, and when a look first showed that clients were served."""
 
     unserved: Condition
@@ -58,7 +58,7 @@ class ConditionTracker:
     started: dict[str, float] = field(factory=dict)
     _last: Condition | None = None
     _snapshot: ClusterSnapshot | None = None
-    _recovery: Recovery | None = None
+    _recovery: OutageEnd | None = None
     _turned: float = -math.inf
     _waited_until: float = -math.inf
     _command_ended: float = -math.inf
@@ -135,7 +135,7 @@ class ConditionTracker:
             command_ended=self._command_ended,
         )
         if last is None or (last.served is Served.YES) is not (new.served is Served.YES):
-            self._recovery = None if last is None else Recovery(last, self._turned, new.at)
+            self._recovery = None if last is None else OutageEnd(last, self._turned, new.at)
             self._turned = at
         why = new.why and SecretRedactor.from_config(self.config).redact_text(new.why)
         return self._numbered(evolve(new, at=at, why=why))

@@ -15,7 +15,7 @@ CACHE = "/var/cache/orchestrate"
 SHOWN_CHARACTERS = 300
 
 
-class Cause(Enum):
+class BackupCause(Enum):
     """Why a job has failed. The value is the cause's name in JSON."""
 
     NOT_INSTALLED = "not-installed"
@@ -41,19 +41,19 @@ class Cause(Enum):
 
 
 SIGNS = {
-    Cause.WRONG_PASSWORD: r"wrong password or no key found",
-    Cause.LOCKED: r"repository is already locked",
-    Cause.UNREADABLE_LOCK: r"invalid lock file|<lock/\w+>.*invalid data"
+    BackupCause.WRONG_PASSWORD: r"wrong password or no key found",
+    BackupCause.LOCKED: r"repository is already locked",
+    BackupCause.UNREADABLE_LOCK: r"invalid lock file|<lock/\w+>.*invalid data"
     r"|unable to create lock in backend: .*(nonce is invalid|ciphertext verification failed)",
-    Cause.NODE_FULL: rf"({CACHE}.*|(/run/orchestrate|restic-temp-pack)\S*) no space left",
-    Cause.FULL: r"no space left|insufficient storage|quota exceeded|cap exceeded|minimum free (disk|drive) threshold",
-    Cause.LOGIN_REFUSED: r"401 unauthorized|403 forbidden|access denied|permission denied \(|host key verification"
+    BackupCause.NODE_FULL: rf"({CACHE}.*|(/run/orchestrate|restic-temp-pack)\S*) no space left",
+    BackupCause.FULL: r"no space left|insufficient storage|quota exceeded|cap exceeded|minimum free (disk|drive) threshold",
+    BackupCause.LOGIN_REFUSED: r"401 unauthorized|403 forbidden|access denied|permission denied \(|host key verification"
     r"|access key id .* does not exist|signature we calculated|x509:",
-    Cause.UNREACHABLE: r"connection (refused|reset|timed out|lost)|no route to host|network is unreachable|no such host"
+    BackupCause.UNREACHABLE: r"connection (refused|reset|timed out|lost)|no route to host|network is unreachable|no such host"
     r"|could not resolve|i/o timeout|handshake timeout|no answer within|: 50[234] ",
-    Cause.NO_SFTP_SESSION: r"unable to start the sftp session",  # restic sometimes loses the line in which ssh says why
-    Cause.MISSING: r"(repository|config/?>|file|key|bucket) does not exist|no such file or directory",
-    Cause.DAMAGED: r"ciphertext verification failed|is damaged|invalid data returned|not found in (the )?(index|repo)"
+    BackupCause.NO_SFTP_SESSION: r"unable to start the sftp session",  # restic sometimes loses the line in which ssh says why
+    BackupCause.MISSING: r"(repository|config/?>|file|key|bucket) does not exist|no such file or directory",
+    BackupCause.DAMAGED: r"ciphertext verification failed|is damaged|invalid data returned|not found in (the )?(index|repo)"
     r"|does not match id|hash does not match|repository contains errors",
 }
 """The first one that fits counts. Case is ignored."""
@@ -64,16 +64,20 @@ EMPTY_WORDS = re.compile(
 )
 """restic's last lines, which follow the one with the cause."""
 BY_CODE = {
-    NOT_FOUND: Cause.NOT_INSTALLED,
-    NODE_SILENT: Cause.NODE_SILENT,
-    NODE_BOOTED: Cause.NODE_BOOTED,
-    ENDED_EARLY: Cause.INTERRUPTED,
+    NOT_FOUND: BackupCause.NOT_INSTALLED,
+    NODE_SILENT: BackupCause.NODE_SILENT,
+    NODE_BOOTED: BackupCause.NODE_BOOTED,
+    ENDED_EARLY: BackupCause.INTERRUPTED,
 }
-BY_STAGE = {Stage.SNAPSHOT: Cause.NO_SNAPSHOT, Stage.OWNER: Cause.OTHER_PAIR, Stage.COMPARE: Cause.DIFFERS}
+BY_STAGE = {
+    Stage.SNAPSHOT: BackupCause.NO_SNAPSHOT,
+    Stage.OWNER: BackupCause.OTHER_PAIR,
+    Stage.COMPARE: BackupCause.DIFFERS,
+}
 READING_STAGES = (Stage.SAMPLE, Stage.CHECK, Stage.RESTORE)
 
 
-def diagnose(failure: Failure) -> tuple[Cause, str]:
+def diagnose(failure: Failure) -> tuple[BackupCause, str]:
     """Return the cause of a failure, and the line of output that shows it. A long line is cut in the middle, because
     its reason is at the end."""
     cause, line = _cause_and_line(failure)
@@ -81,7 +85,7 @@ def diagnose(failure: Failure) -> tuple[Cause, str]:
     return cause, line if len(line) <= SHOWN_CHARACTERS else f"{line[: half - 3]}...{line[-half:]}"
 
 
-def _cause_and_line(failure: Failure) -> tuple[Cause, str]:
+def _cause_and_line(failure: Failure) -> tuple[BackupCause, str]:
     lines = failure.said.splitlines() or [f"exit {failure.code}"]
     if failure.code in BY_CODE:
         return BY_CODE[failure.code], lines[-1]
@@ -90,9 +94,9 @@ def _cause_and_line(failure: Failure) -> tuple[Cause, str]:
     retries = [one for one in lines if RETRY.search(one)]
     telling = [one for one in EMPTY_WORDS.sub("", failure.said).splitlines() if one.strip()] or lines
     if (failure.stage, failure.code) == (Stage.BACKUP, SOME_FILES_UNREAD):
-        return Cause.UNREADABLE_FILES, next((one for one in telling if one[0] == "/"), telling[-1])
+        return BackupCause.UNREADABLE_FILES, next((one for one in telling if one[0] == "/"), telling[-1])
     if KILLED in lines[-1]:
-        return Cause.UNKNOWN, lines[-1]
+        return BackupCause.UNKNOWN, lines[-1]
     # A job of days survives many errors that it retries. They count first only if it was ended in the middle of them.
     others = [one for one in lines if one not in retries]
     for candidates in (lines,) if failure.code < 0 or lines[-1] in retries else (others, retries):
@@ -100,15 +104,15 @@ def _cause_and_line(failure: Failure) -> tuple[Cause, str]:
             line = next((one for one in candidates if re.search(sign, one, re.IGNORECASE)), None)
             if line is not None and (cause := _cause_behind(shown, failure)) is not None:
                 return cause, line
-    return Cause.UNKNOWN, telling[-1]
+    return BackupCause.UNKNOWN, telling[-1]
 
 
-def _cause_behind(shown: Cause, failure: Failure) -> Cause | None:
+def _cause_behind(shown: BackupCause, failure: Failure) -> BackupCause | None:
     """What the sign of `shown` means in this failure. None if it means nothing there."""
-    if shown is Cause.FULL and failure.stage is Stage.RESTORE:  # a restore writes nothing into the repository
-        return Cause.TARGET_FULL
+    if shown is BackupCause.FULL and failure.stage is Stage.RESTORE:  # a restore writes nothing into the repository
+        return BackupCause.TARGET_FULL
     if not failure.code:  # SSH and the node's Python use restic's words, but not about the repository
-        return Cause.NODE_FULL if shown in (Cause.NODE_FULL, Cause.FULL) else None
-    if shown is Cause.MISSING and failure.stage is not Stage.OPEN:
-        return Cause.DAMAGED if failure.stage in READING_STAGES else None
+        return BackupCause.NODE_FULL if shown in (BackupCause.NODE_FULL, BackupCause.FULL) else None
+    if shown is BackupCause.MISSING and failure.stage is not Stage.OPEN:
+        return BackupCause.DAMAGED if failure.stage in READING_STAGES else None
     return shown

@@ -8,7 +8,7 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.resync_estimate import format_time_left
 from states.model.size_format import format_size
-from states.subjects.backup.causes import CACHE, Cause, diagnose
+from states.subjects.backup.causes import CACHE, BackupCause, diagnose
 from states.subjects.backup.record import BackupRecord, Failure, GoodBackup, JobOnNode, Stage
 from states.subjects.backup.schedule import BackupSchedule
 
@@ -31,50 +31,56 @@ TASK_BY_REASON = {
 }
 
 EXPLANATIONS = {
-    Cause.NOT_INSTALLED: ("{node} lacks a program", "install restic and python3 on both nodes"),
-    Cause.NO_SNAPSHOT: ("the files had no usable snapshot", "follow the quoted message"),
-    Cause.OTHER_PAIR: (
+    BackupCause.NOT_INSTALLED: ("{node} lacks a program", "install restic and python3 on both nodes"),
+    BackupCause.NO_SNAPSHOT: ("the files had no usable snapshot", "follow the quoted message"),
+    BackupCause.OTHER_PAIR: (
         "the repository has the backups of another pair",
         "write a new `repository` into [backup]. If you want those files back, read `orchestrate explain fire` instead",
     ),
-    Cause.UNREADABLE_FILES: (
+    BackupCause.UNREADABLE_FILES: (
         "restic cannot read some files",
         "correct what the quoted message names. After an input/output error, read `dmesg` on {node}",
     ),
-    Cause.DIFFERS: ("a restored file differs from its original", "check the memory and the root disk of {node}"),
-    Cause.WRONG_PASSWORD: ("the repository has another password", "correct `password` in [backup]"),
-    Cause.LOCKED: (
+    BackupCause.DIFFERS: ("a restored file differs from its original", "check the memory and the root disk of {node}"),
+    BackupCause.WRONG_PASSWORD: ("the repository has another password", "correct `password` in [backup]"),
+    BackupCause.LOCKED: (
         "the repository is locked",
         "wait until the other restic has ended. A lock that it has left is removed after 30 minutes",
     ),
-    Cause.UNREADABLE_LOCK: (
+    BackupCause.UNREADABLE_LOCK: (
         "a lock in the repository cannot be read",
         "if no other restic is using the repository, run `restic unlock --remove-all` on it",
     ),
-    Cause.NODE_FULL: ("the root disk of {node} is full", f"make room for {CACHE} on {{node}}"),
-    Cause.TARGET_FULL: ("the files do not fit on the volume", "enlarge it, as `orchestrate explain growing` says"),
-    Cause.FULL: ("the repository is full", "give it more room, or delete old backups with `restic forget --prune`"),
-    Cause.LOGIN_REFUSED: (
+    BackupCause.NODE_FULL: ("the root disk of {node} is full", f"make room for {CACHE} on {{node}}"),
+    BackupCause.TARGET_FULL: (
+        "the files do not fit on the volume",
+        "enlarge it, as `orchestrate explain growing` says",
+    ),
+    BackupCause.FULL: (
+        "the repository is full",
+        "give it more room, or delete old backups with `restic forget --prune`",
+    ),
+    BackupCause.LOGIN_REFUSED: (
         "the login to the repository has failed",
         "check the login in [backup], and that {node} trusts the server's key or certificate",
     ),
-    Cause.UNREACHABLE: ("{node} cannot reach the repository", "check its server, and the network between them"),
-    Cause.NO_SFTP_SESSION: (
+    BackupCause.UNREACHABLE: ("{node} cannot reach the repository", "check its server, and the network between them"),
+    BackupCause.NO_SFTP_SESSION: (
         "{node} gets no SFTP session",
         "as root on {node}, connect with `sftp`, which prints the reason. `orchestrate explain sftp` says how",
     ),
-    Cause.MISSING: ("{node} finds no repository there", "mount its disk, or correct `repository` in [backup]"),
-    Cause.DAMAGED: (
+    BackupCause.MISSING: ("{node} finds no repository there", "mount its disk, or correct `repository` in [backup]"),
+    BackupCause.DAMAGED: (
         "the repository is damaged",
         "run `restic check --read-data` on it and follow its advice, or write a new `repository` into [backup]",
     ),
-    Cause.NODE_SILENT: (
+    BackupCause.NODE_SILENT: (
         "{node} has stopped answering during it",
         "see whether {node} is off with `orchestrate status`",
     ),
-    Cause.NODE_BOOTED: ("{node} went off during it", "see why with `orchestrate history`"),
-    Cause.INTERRUPTED: ("it was interrupted on {node}", "read `journalctl -u 'orchestrate-backup-*'` on {node}"),
-    Cause.UNKNOWN: ("of an error on {node}", "correct what the quoted message names"),
+    BackupCause.NODE_BOOTED: ("{node} went off during it", "see why with `orchestrate history`"),
+    BackupCause.INTERRUPTED: ("it was interrupted on {node}", "read `journalctl -u 'orchestrate-backup-*'` on {node}"),
+    BackupCause.UNKNOWN: ("of an error on {node}", "correct what the quoted message names"),
 }
 """What follows "because", and what a person has to do."""
 ACTIVITIES = {

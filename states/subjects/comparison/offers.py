@@ -28,7 +28,7 @@ class Storage(Enum):
 
 
 @frozen
-class Folder:
+class OfferedFolder:
     """The folder of a share or an export, on one node."""
 
     storage: Storage
@@ -59,7 +59,7 @@ class NodeOffers:
     has_mounts: bool
     offers: tuple[Offer, ...] = ()
     complaints: Mapping[str, tuple[str, ...]] = Factory(dict)
-    folders: Mapping[str, Folder] = Factory(dict)
+    folders: Mapping[str, OfferedFolder] = Factory(dict)
     refusals: Mapping[str, str] = Factory(dict)
     without_streams: tuple[str, ...] = ()
     without_guests: tuple[str, ...] = ()
@@ -114,7 +114,7 @@ def _offer_problems(one: NodeOffers, offer: Offer, nodes: Sequence[NodeOffers]) 
     if folder is None:
         return
     served = [other.folders.get(offer.path) for other in nodes if other.has_mounts]
-    comes_with_mount = not one.has_mounts and Folder(Storage.MOUNTED_FROM_REPLICATED, exists=True) in served
+    comes_with_mount = not one.has_mounts and OfferedFolder(Storage.MOUNTED_FROM_REPLICATED, exists=True) in served
     if folder.storage is Storage.OWN_DISK and not comes_with_mount and not offer.is_only_root:
         advice = advise_repair("", "move its files into a replicated mount, and change its path on both nodes", CHECK)
         what = f"{offer.title} is not replicated, so clients would find other files after a take-over"

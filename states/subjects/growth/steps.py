@@ -37,7 +37,7 @@ class NewSize:
 
 
 @frozen
-class Disk:
+class NamedDisk:
     """A backing disk as cluster.toml names it."""
 
     path: str
@@ -59,7 +59,7 @@ def _with_room(side: ResourceOnNode, **sizes: Any) -> ResourceOnNode:
     return side.changed(room=evolve(side.volume.room, **sizes))
 
 
-WIPE = StepKind("wipe", 120, ONE, destructive=True, manager_only=True, rules=("wipe-unused-only",), takes=Disk)
+WIPE = StepKind("wipe", 120, ONE, destructive=True, manager_only=True, rules=("wipe-unused-only",), takes=NamedDisk)
 MAKE_ROOM = StepKind(
     "make-room",
     120,

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from attrs import evolve
 
-from states.subjects.history.periods import Period, Service
+from states.subjects.history.periods import Period, ServiceLevel
 from states.subjects.history.records import Deed
 
 EARLY_SECONDS = 5.0
@@ -20,8 +20,8 @@ def with_drills(periods: list[Period], drills: Iterable[Deed]) -> list[Period]:
         has_crashed = serves_again = False
         for place, one in enumerate(found):
             if drill.at - EARLY_SECONDS <= one.start < drill.until:
-                serves_again |= has_crashed and one.service is Service.SERVED
-                is_crash = one.service is Service.OUTAGE and not serves_again
+                serves_again |= has_crashed and one.service is ServiceLevel.SERVED
+                is_crash = one.service is ServiceLevel.OUTAGE and not serves_again
                 has_crashed |= is_crash
-                found[place] = evolve(one, drill=drill, service=Service.PLANNED if is_crash else one.service)
+                found[place] = evolve(one, drill=drill, service=ServiceLevel.PLANNED if is_crash else one.service)
     return found

@@ -17,7 +17,7 @@ from states.model.job import JobKind
 from states.model.problem import Severity
 from states.model.span_format import format_span
 from states.subjects.history.incidents import FLICKER_SECONDS, NOT_SERVED, History, Incident, IncidentKind
-from states.subjects.history.periods import Period, Service
+from states.subjects.history.periods import Period, ServiceLevel
 from states.subjects.history.records import Condition, Deed, DeedKind, JobEnd, alarm_without_age
 
 CAUSE_SECONDS = 3.0
@@ -71,11 +71,13 @@ def summarize_history(history: History) -> str:
     """Summarize the outages and the availability, and how long the service was stopped on purpose, unknown or
     unwatched."""
     part, count = history.availability, len(history.outages)
-    planned, unknown, unwatched = map(history.seconds, (Service.PLANNED, Service.UNKNOWN, Service.UNWATCHED))
+    planned, unknown, unwatched = map(
+        history.seconds, (ServiceLevel.PLANNED, ServiceLevel.UNKNOWN, ServiceLevel.UNWATCHED)
+    )
     if part is None and not planned and not unknown:
         return "No supervisor has recorded anything about this time."
     lasted = "at least " * any(one.may_be_longer for one in history.outages)
-    lasted += format_span(history.seconds(Service.OUTAGE))
+    lasted += format_span(history.seconds(ServiceLevel.OUTAGE))
     found = [
         "No outage." if not count else f"1 outage of {lasted}." if count == 1 else f"{count} outages, {lasted} in all."
     ]
@@ -140,9 +142,9 @@ def describe_clients(incident: Incident) -> str:
     """Say whether and when clients were served; "" if the incident says nothing about that."""
     outages = incident.outages
     if not outages:
-        unknown = sum(one.seconds for one in incident.periods if one.service is Service.UNKNOWN)
+        unknown = sum(one.seconds for one in incident.periods if one.service is ServiceLevel.UNKNOWN)
         if incident.ongoing and incident.periods:
-            return "Clients are served." if incident.periods[-1].service is Service.SERVED else UNKNOWN_NOW
+            return "Clients are served." if incident.periods[-1].service is ServiceLevel.SERVED else UNKNOWN_NOW
         if unknown >= FLICKER_SECONDS:
             return f"For {format_span(unknown)} it is not known whether clients were served."
         return "Clients were served all the time." if incident.periods else ""
@@ -273,7 +275,7 @@ def incident_events(incident: Incident) -> list[Event]:
 
 def _describe_change(before: Period | None, period: Period, last: Condition | None) -> Iterator[str]:
     """Yield a sentence for each change at the beginning of a period. `last`: the last condition before this period."""
-    new, was = period.condition, before.service if before else Service.UNWATCHED
+    new, was = period.condition, before.service if before else ServiceLevel.UNWATCHED
     if new is None:
         if period.seconds >= FLICKER_SECONDS:
             yield "No supervisor watches."
@@ -290,7 +292,9 @@ def _describe_change(before: Period | None, period: Period, last: Condition | No
     elif new is not None and new.unserved and period.service in NOT_SERVED:
         if last is None or last.unserved != new.unserved:
             yield f"Only the clients of {list_names(new.unserved)} are not served."
-    elif period.service is Service.UNKNOWN and was is not Service.UNKNOWN and period.seconds >= FLICKER_SECONDS:
+    elif (
+        period.service is ServiceLevel.UNKNOWN and was is not ServiceLevel.UNKNOWN and period.seconds >= FLICKER_SECONDS
+    ):
         yield UNKNOWN_NOW
     elif new is not None and new.nodes and (last is None or last.nodes != new.nodes or was in NOT_SERVED):
         yield f"Clients are served by {list_names(new.nodes)}."

@@ -13,7 +13,7 @@ from states.health.data_safety import CopiesState
 from states.model.problem import Severity
 from states.subjects.history.drills import with_drills
 from states.subjects.history.pauses import with_pauses
-from states.subjects.history.periods import BRIDGE_SECONDS, Period, Service, periods_from_records
+from states.subjects.history.periods import BRIDGE_SECONDS, Period, ServiceLevel, periods_from_records
 from states.subjects.history.records import Deed, DeedKind, HistoryRecord, alarm_without_age
 
 CALM_SECONDS = 5.0
@@ -22,7 +22,7 @@ FLICKER_SECONDS = 3.0
 """Shorter trouble is no incident, if clients were served and nothing was done."""
 DEED_BEFORE_SECONDS, DEED_AFTER_SECONDS = 30.0, 10.0
 """A deed belongs to an incident that begins so soon after it, or that ended so shortly before it."""
-NOT_SERVED = (Service.OUTAGE, Service.PLANNED)
+NOT_SERVED = (ServiceLevel.OUTAGE, ServiceLevel.PLANNED)
 
 
 class IncidentKind(Enum):
@@ -84,7 +84,7 @@ class Incident:
                 blind = (
                     before is None or _may_go_on(run[0], before) or (after is not None and _may_go_on(run[-1], after))
                 )
-                planned = service is Service.PLANNED
+                planned = service is ServiceLevel.PLANNED
                 found.append(Outage(run[0].start, run[-1].end, planned, exact, after is None, blind))
             before = run[-1]
         return tuple(found)
@@ -93,11 +93,11 @@ class Incident:
     def began_on_purpose(self) -> bool:
         """Whether a command or a maintenance explains how the incident began."""
         first = self.periods[0] if self.periods else None
-        if first is None or first.condition is None or first.service is Service.OUTAGE:
+        if first is None or first.condition is None or first.service is ServiceLevel.OUTAGE:
             return False
         found = first.condition
         explained = (found.command or bool(found.marked)) and set(found.lost) <= set(found.marked)
-        return first.service is Service.PLANNED or explained
+        return first.service is ServiceLevel.PLANNED or explained
 
     @property
     def copies_differed(self) -> bool:
@@ -111,13 +111,13 @@ class Incident:
     def kind(self) -> IncidentKind:
         """The worst that happened in this incident."""
         services = {one.service for one in self.periods}
-        if Service.OUTAGE in services:
+        if ServiceLevel.OUTAGE in services:
             return IncidentKind.OUTAGE
         if self.copies_differed:
             return IncidentKind.COPIES_DIFFER
-        if sum(one.seconds for one in self.periods if one.service is Service.UNKNOWN) >= FLICKER_SECONDS:
+        if sum(one.seconds for one in self.periods if one.service is ServiceLevel.UNKNOWN) >= FLICKER_SECONDS:
             return IncidentKind.UNKNOWN
-        if Service.PLANNED in services or self.began_on_purpose:
+        if ServiceLevel.PLANNED in services or self.began_on_purpose:
             return IncidentKind.PLANNED
         return IncidentKind.NO_SPARE if any(map(_lacks_spare, self.periods)) else IncidentKind(self.severity.value)
 
@@ -134,7 +134,7 @@ class History:
     drills: tuple[Deed, ...] = ()
     jobs: tuple[Deed, ...] = ()
 
-    def seconds(self, service: Service) -> float:
+    def seconds(self, service: ServiceLevel) -> float:
         """Return the total length of the periods in which clients got this service."""
         return sum(one.seconds for one in self.periods if one.service is service)
 
@@ -147,7 +147,7 @@ class History:
     @property
     def availability(self) -> float | None:
         """The served part of the time that was either served or an outage, 0 to 1. None if there is no such time."""
-        served, down = self.seconds(Service.SERVED), self.seconds(Service.OUTAGE)
+        served, down = self.seconds(ServiceLevel.SERVED), self.seconds(ServiceLevel.OUTAGE)
         return served / (served + down) if served + down else None
 
 
@@ -180,7 +180,7 @@ def history_from_records(records: Collection[HistoryRecord], since: float, until
 def _may_go_on(edge: Period, beside: Period) -> bool:
     """Whether an outage may reach from its period `edge` into the one beside it. A node's own record has both ends."""
     is_recorded = edge.condition is not None and not edge.condition.number
-    is_hidden = beside.service in (Service.UNKNOWN, Service.UNWATCHED) and beside.seconds >= FLICKER_SECONDS
+    is_hidden = beside.service in (ServiceLevel.UNKNOWN, ServiceLevel.UNWATCHED) and beside.seconds >= FLICKER_SECONDS
     return is_hidden and not is_recorded
 
 
@@ -199,7 +199,7 @@ def _troubles(periods: list[Period]) -> Iterator[Incident]:
     """Each stretch in which clients were not served, or the next fault would have stopped that."""
     groups: list[list[int]] = []
     for place, one in enumerate(periods):
-        if one.service in (*NOT_SERVED, Service.UNKNOWN) or _lacks_spare(one):
+        if one.service in (*NOT_SERVED, ServiceLevel.UNKNOWN) or _lacks_spare(one):
             between = periods[groups[-1][-1] + 1 : place] if groups else []
             calm = sum(each.seconds for each in between if each.condition is not None)
             follows = calm < CALM_SECONDS and sum(each.seconds for each in between) <= BRIDGE_SECONDS

@@ -10,7 +10,7 @@ from itertools import takewhile
 from attrs import evolve
 
 from states.health.data_safety import CopiesState
-from states.subjects.history.periods import LOOK_AFTER_COMMAND_SECONDS, Period, Service
+from states.subjects.history.periods import LOOK_AFTER_COMMAND_SECONDS, Period, ServiceLevel
 from states.subjects.history.records import Condition, HistoryRecord, Pause, PauseCause, Served
 
 
@@ -34,7 +34,7 @@ def _place_of(periods: list[Period], at: float) -> int:
 
 def _last_serving(periods: list[Period], at: float) -> Condition | None:
     earlier = (periods[place] for place in range(_place_of(periods, at), -1, -1))
-    return next((one.condition for one in earlier if one.service is Service.SERVED), None)
+    return next((one.condition for one in earlier if one.service is ServiceLevel.SERVED), None)
 
 
 def _concerns_clients(pause: Pause, serving: Condition, periods: list[Period]) -> bool:
@@ -42,7 +42,7 @@ def _concerns_clients(pause: Pause, serving: Condition, periods: list[Period]) -
         return False
     if pause.cause is PauseCause.SILENCE:  # an outage that a supervisor has seen is dated by better evidence
         during = periods[_place_of(periods, pause.at) : _place_of(periods, pause.until) + 1]
-        return pause.node in serving.nodes and all(one.service is Service.SERVED for one in during)
+        return pause.node in serving.nodes and all(one.service is ServiceLevel.SERVED for one in during)
     whole = serving.copies is CopiesState.EQUAL and not serving.lost
     return pause.node in serving.nodes or (pause.cause is PauseCause.STALL and whole and bool(serving.nodes))
 
@@ -62,11 +62,13 @@ def _apply(periods: list[Period], pause: Pause, serving: Condition) -> None:
     unserved = evolve(serving, served=Served.NO, nodes=(), why=pause.why, writes_waited=waited)
     for place in range(first, after):
         one = periods[place]
-        if one.service is Service.SERVED and one.condition is not None:
+        if one.service is ServiceLevel.SERVED and one.condition is not None:
             condition = evolve(one.condition, served=Served.NO, nodes=(), why=pause.why, writes_waited=waited)
-            periods[place] = evolve(one, condition=condition, service=Service.OUTAGE)
-        elif one.service is not Service.PLANNED:
-            periods[place] = evolve(one, condition=one.condition or evolve(unserved, number=0), service=Service.OUTAGE)
+            periods[place] = evolve(one, condition=condition, service=ServiceLevel.OUTAGE)
+        elif one.service is not ServiceLevel.PLANNED:
+            periods[place] = evolve(
+                one, condition=one.condition or evolve(unserved, number=0), service=ServiceLevel.OUTAGE
+            )
     if pause.cause in (PauseCause.FREEZE, PauseCause.UNIT):
         _trim_guesses(periods, pause, first, after)
 
@@ -74,10 +76,10 @@ def _apply(periods: list[Period], pause: Pause, serving: Condition) -> None:
 def _trim_guesses(periods: list[Period], pause: Pause, first: int, after: int) -> None:
     """Cut an outage back to the times that the pause proves. Time without a supervisor was counted as part of the
     outage, and so was the wait for the look that ended it."""
-    if first and periods[first - 1].condition is None and periods[first - 1].service is Service.OUTAGE:
-        periods[first - 1] = evolve(periods[first - 1], service=Service.UNWATCHED)
-    late = list(takewhile(lambda one: one.service is Service.OUTAGE, periods[after:]))
-    seen = next((one for one in periods[after + len(late) :][:1] if one.service is Service.SERVED), None)
+    if first and periods[first - 1].condition is None and periods[first - 1].service is ServiceLevel.OUTAGE:
+        periods[first - 1] = evolve(periods[first - 1], service=ServiceLevel.UNWATCHED)
+    late = list(takewhile(lambda one: one.service is ServiceLevel.OUTAGE, periods[after:]))
+    seen = next((one for one in periods[after + len(late) :][:1] if one.service is ServiceLevel.SERVED), None)
     if seen is None or seen.condition is None or pause.node not in seen.condition.nodes:
         return
     if seen.start - pause.until <= LOOK_AFTER_COMMAND_SECONDS and any(one.condition is None for one in late):

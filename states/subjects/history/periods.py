@@ -38,7 +38,7 @@ RESTART_SECONDS = 300.0
 """An outage that was last seen longer ago may have been ended by another supervisor."""
 
 
-class Service(Enum):
+class ServiceLevel(Enum):
     """What clients got."""
 
     SERVED = "served"
@@ -56,7 +56,7 @@ class Period:
     start: float
     end: float
     condition: Condition | None
-    service: Service = Service.UNWATCHED
+    service: ServiceLevel = ServiceLevel.UNWATCHED
     cut: bool = False
     drill: Deed | None = None
 
@@ -104,9 +104,11 @@ def start_of_open_outage(records: Iterable[HistoryRecord], now: float) -> float 
     """Return when the outage that the newest records show began. Return None if they show no outage, or a planned one,
     or are old."""
     periods = periods_from_records(records, now)
-    if periods and periods[-1].service is Service.UNWATCHED and periods[-1].seconds <= RESTART_SECONDS:
+    if periods and periods[-1].service is ServiceLevel.UNWATCHED and periods[-1].seconds <= RESTART_SECONDS:
         periods.pop()
-    return min((one.start for one in takewhile(lambda one: one.service is Service.OUTAGE, periods[::-1])), default=None)
+    return min(
+        (one.start for one in takewhile(lambda one: one.service is ServiceLevel.OUTAGE, periods[::-1])), default=None
+    )
 
 
 def _conclude_watch(found: list[Condition], last_sign: float, wait: float, following: Condition) -> float:
@@ -211,7 +213,7 @@ def _judge_service(periods: list[Period]) -> Iterator[Period]:
     runs = [(served, list(run)) for served, run in groupby(periods, _is_served)]
     for place, (served, run) in enumerate(runs):
         if served:
-            yield from (evolve(one, service=Service.SERVED) for one in run)
+            yield from (evolve(one, service=ServiceLevel.SERVED) for one in run)
         else:
             before = runs[place - 1][1][-1].condition if place else None
             after = runs[place + 1][1][0].condition if place + 1 < len(runs) else None
@@ -228,20 +230,22 @@ def _judge_unserved_run(run: list[Period], before: Condition | None, after: Cond
     # if several nodes are lost, the supervisor may only have lost its own network
     outage = outage or (after is None and last is not None and last.served is Served.LOST and len(last.lost) < 2)
     if moved and not seen and run[0].cut and run[0].seconds <= RESTART_SECONDS and _has_lost_servers(before, after):
-        return [evolve(one, service=Service.OUTAGE) for one in run]  # the supervisor has died with the node that served
+        return [
+            evolve(one, service=ServiceLevel.OUTAGE) for one in run
+        ]  # the supervisor has died with the node that served
 
     waited_until = 0.0 if outage else max((one.condition.waited_until for one in run if one.condition), default=0.0)
     run = [part for one in run for part in _split_period(one, waited_until)]
 
-    def service(place: int, one: Period) -> Service:
+    def service(place: int, one: Period) -> ServiceLevel:
         if one.end <= waited_until:
-            return Service.OUTAGE
+            return ServiceLevel.OUTAGE
         if one.condition is None:
             followed = place + 1 < len(run)
             bridged = one.seconds <= BRIDGE_SECONDS and place > 0 and (followed or after is not None)
-            return Service.OUTAGE if outage and (bridged or (one.cut and followed)) else Service.UNWATCHED
+            return ServiceLevel.OUTAGE if outage and (bridged or (one.cut and followed)) else ServiceLevel.UNWATCHED
         unclear = one.condition.served is Served.UNKNOWN and one.seconds > BRIDGE_SECONDS
-        return Service.OUTAGE if outage and not unclear else Service.UNKNOWN
+        return ServiceLevel.OUTAGE if outage and not unclear else ServiceLevel.UNKNOWN
 
     return [evolve(one, service=service(place, one)) for place, one in enumerate(run)]
 
@@ -264,7 +268,7 @@ def _mark_planned(run: list[Period], before: Condition | None) -> list[Period]:
         return marked or (found.command and not servers & set(found.lost))
 
     wanted = [one for one in run if one.condition is not None and is_wanted(one.condition)]
-    first = next((one for one in run if one.service is Service.OUTAGE), None)
+    first = next((one for one in run if one.service is ServiceLevel.OUTAGE), None)
     if first is None or not wanted or wanted[0].start - first.start > COMMAND_LAG_SECONDS:
         return run
     until = wanted[0].end
@@ -275,6 +279,6 @@ def _mark_planned(run: list[Period], before: Condition | None) -> list[Period]:
     if run[-1].end - until <= LOOK_AFTER_COMMAND_SECONDS:
         until = run[-1].end
     return [
-        evolve(one, service=Service.PLANNED) if one.service is Service.OUTAGE and one.end <= until else one
+        evolve(one, service=ServiceLevel.PLANNED) if one.service is ServiceLevel.OUTAGE and one.end <= until else one
         for one in run
     ]

@@ -51,7 +51,7 @@ class Touch(NamedTuple):
 
 
 @frozen
-class Incident:
+class RansomwareIncident:
     """`began_at`: the files were still good then. `node`: the one that has noticed it. `client`: None if a comparison
     with a version has found the damage. `count`: of the files that were seen damaged. `touches`: all that the client
     has done since it began. `cut`: the files that it still had open for writing when it was disconnected."""
@@ -81,7 +81,7 @@ class Incident:
             return 0.0
         return self.ended_at + (SPARED_SECONDS if self.is_false_alarm else 0)
 
-    def merged_with(self, other: Incident) -> Incident:
+    def merged_with(self, other: RansomwareIncident) -> RansomwareIncident:
         """Return all that either copy knows."""
         return evolve(
             self,
@@ -97,7 +97,7 @@ class Incident:
         return {"format": FORMAT, **asdict(evolve(self, touches=())), "touches": [list(one) for one in self.touches]}
 
     @classmethod
-    def from_json(cls, found: dict[str, Any]) -> Incident:
+    def from_json(cls, found: dict[str, Any]) -> RansomwareIncident:
         """Raises KeyError, TypeError and ValueError."""
         return cls(
             str(found["name"]),
@@ -115,26 +115,26 @@ class Incident:
         )
 
 
-def merge_incidents(copies: Iterable[Incident]) -> list[Incident]:
+def merge_incidents(copies: Iterable[RansomwareIncident]) -> list[RansomwareIncident]:
     """Return each incident once, the oldest first."""
-    merged: dict[str, Incident] = {}
+    merged: dict[str, RansomwareIncident] = {}
     for one in copies:
         merged[one.name] = merged.get(one.name, one).merged_with(one)
     return sorted(merged.values(), key=lambda one: one.noticed_at)
 
 
-def distinct_incidents(incidents: Sequence[Incident]) -> list[Incident]:
+def distinct_incidents(incidents: Sequence[RansomwareIncident]) -> list[RansomwareIncident]:
     """Return one incident for each culprit, the one that began first. Both nodes can notice the same damage."""
     by_start = sorted(incidents, key=lambda one: -one.began_at)
     return list({(one.client and one.client.key, one.is_undecided): one for one in by_start}.values())
 
 
-def last_good_version(incident: Incident, versions: Sequence[int]) -> int | None:
+def last_good_version(incident: RansomwareIncident, versions: Sequence[int]) -> int | None:
     """Return the newest version from before the damage. If there is none, the oldest one has the most good files."""
     return max((at for at in versions if at <= incident.began_at), default=min(versions, default=None))
 
 
-def kept_versions(incidents: Iterable[Incident], versions: Sequence[int]) -> frozenset[int]:
+def kept_versions(incidents: Iterable[RansomwareIncident], versions: Sequence[int]) -> frozenset[int]:
     """Return the versions that stay until the owner has decided."""
     good = (last_good_version(one, versions) for one in incidents if one.is_undecided)
     return frozenset(at for at in good if at is not None)

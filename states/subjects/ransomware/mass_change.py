@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from states.subjects.ransomware.incident import Incident
+from states.subjects.ransomware.incident import RansomwareIncident
 from states.subjects.versions.room import DAY_SECONDS
 
 MASS_WEIGHT, MASS_SECONDS = 50.0, 3600.0
@@ -22,7 +22,7 @@ class MassChange(NamedTuple):
 
 
 def marked_versions(
-    changes: Iterable[MassChange], incidents: Iterable[Incident], versions: Sequence[int], now: float
+    changes: Iterable[MassChange], incidents: Iterable[RansomwareIncident], versions: Sequence[int], now: float
 ) -> dict[int, MassChange]:
     """Return each marked version with the first change after it. An incident that has ended without a restore counts,
     too, because the decision may have been wrong."""

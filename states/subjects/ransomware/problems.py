@@ -6,13 +6,13 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
-from states.subjects.ransomware.incident import Incident, distinct_incidents
+from states.subjects.ransomware.incident import RansomwareIncident, distinct_incidents
 
 RANSOMWARE = ProblemKind("ransomware", Severity.CRITICAL, comes_first=True, is_private=True)
 SHOW, END = orchestrate_command("ransomware"), orchestrate_command("ransomware", "end")
 
 
-def describe_incident(incident: Incident, format_time: Callable[[float], str]) -> str:
+def describe_incident(incident: RansomwareIncident, format_time: Callable[[float], str]) -> str:
     """Return who has damaged how many files, and when."""
     example = f", such as {incident.examples[0].partition('/')[2]!r}" if incident.examples else ""
     files = f"at least {incident.count} files{example}"
@@ -21,14 +21,14 @@ def describe_incident(incident: Incident, format_time: Callable[[float], str]) -
     return f"{incident.client} has damaged {files}, and was noticed at {format_time(incident.noticed_at)}"
 
 
-def nodes_that_admit(incident: Incident, locked_out: Mapping[str, Collection[str]]) -> list[str]:
+def nodes_that_admit(incident: RansomwareIncident, locked_out: Mapping[str, Collection[str]]) -> list[str]:
     """Return the nodes on which the lock-out is not seen to hold. `locked_out`: the keys of the clients, by node."""
     return [node for node, keys in locked_out.items() if incident.client and incident.client.key not in keys]
 
 
 def ransomware_problem(
     resource: str,
-    incidents: Sequence[Incident],
+    incidents: Sequence[RansomwareIncident],
     locked_out: Mapping[str, Collection[str]],
     format_time: Callable[[float], str],
 ) -> Problem | None:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable
 from attrs import frozen
 
 from states.model.size_format import format_size
-from states.subjects.versions.room import Room, least_free_bytes
+from states.subjects.versions.room import PoolLevel, least_free_bytes
 
 EXTENT_KIB = 4096
 LEAST_DISK_KIB = 1 << 20
@@ -35,7 +35,7 @@ class PoolLayout:
 def holds_versions(pool_kib: int, volume_kib: int) -> bool:
     """Whether a pool is large enough for versions. Even a fully written volume has to leave more room than the guard
     keeps free."""
-    return (pool_kib - volume_kib) * 1024 > least_free_bytes(Room.LOW, pool_kib * 1024)
+    return (pool_kib - volume_kib) * 1024 > least_free_bytes(PoolLevel.LOW, pool_kib * 1024)
 
 
 def pool_layout(room_kib: int) -> PoolLayout:

@@ -10,10 +10,10 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_decision, advise_edit, advise_repair, orchestrate_command
 from states.model.size_format import format_size
 from states.rules.jobs import SERVE_OTHER_COPY_FIRST
-from states.subjects.ransomware.incident import Incident
+from states.subjects.ransomware.incident import RansomwareIncident
 from states.subjects.ransomware.mass_change import MassChange
 from states.subjects.versions.layout import holds_versions
-from states.subjects.versions.room import DAY_SECONDS, PoolUse, Room
+from states.subjects.versions.room import DAY_SECONDS, PoolLevel, PoolUse
 from states.subjects.versions.schedule import HOUR_SECONDS
 
 THIN_POOL_FULL = ProblemKind("thin-pool-full", Severity.WARNING)
@@ -78,7 +78,7 @@ class GuardReport:
     activation_failure: str = ""
     is_inactive: bool = False
     audit_failure: str = ""
-    incidents: tuple[Incident, ...] = ()
+    incidents: tuple[RansomwareIncident, ...] = ()
     gave_way: tuple[tuple[int, int], ...] = ()
     writable_bytes: int | None = None
     cut: tuple[tuple[str, str], ...] = ()
@@ -201,7 +201,7 @@ def marked_version_problem(
     resource: str, reports: Sequence[GuardReport], format_time: Callable[[float], str]
 ) -> Problem | None:
     """Return the problem that the last version before a mass change will give way if clients write on."""
-    low = (one for one in reports if one.pool and not one.pool.use.is_broken and one.pool.use.room() >= Room.LOW)
+    low = (one for one in reports if one.pool and not one.pool.use.is_broken and one.pool.use.room() >= PoolLevel.LOW)
     marked = {at: change for one in low for at, change in one.marked.items()}
     if not marked:
         return None
@@ -247,9 +247,9 @@ def _problems_of_node(report: GuardReport, now: float, *, is_stopped: bool) -> I
         seen = "its volume is not thin" if pool is None else f"its pool {pool.name} is too small for its volume"
         yield Problem(NO_NEW_VERSIONS, node, "it cannot have versions yet", seen, Advice("to change that", CONVERT))
     if pool is not None and (not report.versions or pool.use.mode != "rw"):
-        if (not report.holds_versions or pool.use.room() >= Room.SHORT) and not report.cannot_run_out:
+        if (not report.holds_versions or pool.use.room() >= PoolLevel.SHORT) and not report.cannot_run_out:
             yield from filter(None, [pool_problem(pool)])
-    elif pool is not None and pool.use.room() >= Room.LOW and report.writable_bytes is not None and not is_stopped:
+    elif pool is not None and pool.use.room() >= PoolLevel.LOW and report.writable_bytes is not None and not is_stopped:
         what = f"the thin pool {pool.name} is nearly full, and writes will be stopped to save its versions"
         advice = advise_decision("find out why clients change so much, or make room", "thin-pool-full")
         yield Problem(THIN_POOL_FULL, node, what, f"it {pool.use}", advice)

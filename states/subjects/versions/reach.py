@@ -8,7 +8,7 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_decision
 from states.model.size_format import format_size
 from states.subjects.versions.problems import GuardReport
-from states.subjects.versions.room import DAY_SECONDS, Room
+from states.subjects.versions.room import DAY_SECONDS, PoolLevel
 
 VERSIONS_SHORT = ProblemKind("versions-short", Severity.WARNING, evidence_is_a_tally=True)
 WEEK_SECONDS = 7 * DAY_SECONDS
@@ -62,7 +62,7 @@ def reach_problem(
         if one.pool is None or reach < LEAST_SECONDS_FOR_FORECAST:
             continue
         held = one.pool.use.size_bytes - one.pool.use.free_bytes - one.mapped_bytes
-        spare = max(one.pool.use.bytes_above(Room.LOW), 0)
+        spare = max(one.pool.use.bytes_above(PoolLevel.LOW), 0)
         if held > 0 and spare * reach / held < min(WEEK_SECONDS, wanted_seconds - WEEK_SECONDS - reach):
             what = f"the oldest versions will give way within a week, although {asked}"
             seen = f"{format_reach(reach)} take {format_size(held / 1024)} on {one.node}, and {format_size(spare / 1024)} are left"

@@ -17,7 +17,7 @@ HURRIED_PERCENT = 80
 """The speed counts only in a fuller pool, so that an empty volume can be filled at any speed."""
 
 
-class Room(IntEnum):
+class PoolLevel(IntEnum):
     """How short of room a pool is. A higher value is worse."""
 
     ENOUGH = 0
@@ -29,14 +29,14 @@ class Room(IntEnum):
 # fmt: off
 LIMITS = {
     #           free: % of the data, but at least; % of the metadata
-    Room.LOW:   (10, 96 * MIB, 30),
-    Room.SHORT: (5,  64 * MIB, 20),
-    Room.LAST:  (1,  16 * MIB, 10),
+    PoolLevel.LOW:   (10, 96 * MIB, 30),
+    PoolLevel.SHORT: (5,  64 * MIB, 20),
+    PoolLevel.LAST:  (1,  16 * MIB, 10),
 }
 # fmt: on
 
 
-def least_free_bytes(room: Room, pool_bytes: int) -> int:
+def least_free_bytes(room: PoolLevel, pool_bytes: int) -> int:
     """Return the free data space below which a pool of this size reaches the level `room`."""
     percent, least, _ = LIMITS[room]
     return max(pool_bytes * percent // 100, least)
@@ -61,31 +61,31 @@ class PoolUse:
         """Whether the pool is read-only or has failed. The kernel deletes no snapshot of such a pool."""
         return self.mode in ("ro", "Fail")
 
-    def bytes_above(self, room: Room) -> int:
+    def bytes_above(self, room: PoolLevel) -> int:
         """How much can be written before the data reaches that room. Negative beyond it."""
         return self.free_bytes - least_free_bytes(room, self.size_bytes)
 
-    def room(self, unwritten_bytes: int = 0) -> Room:
+    def room(self, unwritten_bytes: int = 0) -> PoolLevel:
         """Return how short of room the pool is. `unwritten_bytes` are still in memory. They may need no new room, so
         they never make the result LAST."""
         reached = (
             room
             for room, (_, _, metadata) in LIMITS.items()
-            if self.bytes_above(room) < (0 if room is Room.LAST else unwritten_bytes)
+            if self.bytes_above(room) < (0 if room is PoolLevel.LAST else unwritten_bytes)
             or 100 - self.metadata_percent < metadata
         )
-        return max(reached, default=Room.ENOUGH)
+        return max(reached, default=PoolLevel.ENOUGH)
 
-    def room_for_guard(self, unwritten_bytes: int, bytes_per_second: float = 0.0) -> Room:
+    def room_for_guard(self, unwritten_bytes: int, bytes_per_second: float = 0.0) -> PoolLevel:
         """Return the level of room that the guard acts on. A small pool that fills fast is short of room sooner,
         because stopping the clients takes time.
 
         A broken pool must not stop the clients, whom the other node's disk serves."""
         if self.is_broken:
-            return Room.ENOUGH
-        is_late = self.bytes_above(Room.LAST) < unwritten_bytes + bytes_per_second * STOPPING_SECONDS
+            return PoolLevel.ENOUGH
+        is_late = self.bytes_above(PoolLevel.LAST) < unwritten_bytes + bytes_per_second * STOPPING_SECONDS
         is_hurried = is_late and self.data_percent > HURRIED_PERCENT
-        return max(self.room(unwritten_bytes), Room.SHORT if is_hurried else Room.ENOUGH)
+        return max(self.room(unwritten_bytes), PoolLevel.SHORT if is_hurried else PoolLevel.ENOUGH)
 
     def __str__(self) -> str:
         if self.mode == "Fail":
@@ -146,29 +146,31 @@ class GuardAction:
     ends_backup: bool = False
 
 
-def choose_guard_action(room: Room, there: Snapshots, now: float, protect_days: int, policy: WhenFull) -> GuardAction:
+def choose_guard_action(
+    room: PoolLevel, there: Snapshots, now: float, protect_days: int, policy: WhenFull
+) -> GuardAction:
     """Choose what gives way, and whether to stop writes.
 
     A chunk stays for as long as any snapshot has it. So a backup's snapshot takes its turn by its age, and it goes
     before writes are stopped. At LAST nothing is waited for."""
-    if room is Room.ENOUGH:
+    if room is PoolLevel.ENOUGH:
         return GuardAction()
     in_order, unprotected = there.in_order_of_loss(), there.unprotected(now, protect_days)
     others = [at for at in in_order if at not in there.kept]
     if policy is WhenFull.STOP_WRITES:
-        spare, stops = unprotected, room >= Room.SHORT and bool(in_order)
+        spare, stops = unprotected, room >= PoolLevel.SHORT and bool(in_order)
     elif policy is WhenFull.GIVE_WAY and there.kept:  # the others go early, so that a stop does not wait for them
         spare = [at for at in others if at != there.in_use]
-        stops = room is Room.LAST or (room is Room.SHORT and not spare and there.backup_at is None)
+        stops = room is PoolLevel.LAST or (room is PoolLevel.SHORT and not spare and there.backup_at is None)
     else:
-        spare, stops = in_order if room >= Room.SHORT else unprotected, False
-    victim = next(iter(spare or (in_order if room is Room.LAST else ())), None)
+        spare, stops = in_order if room >= PoolLevel.SHORT else unprotected, False
+    victim = next(iter(spare or (in_order if room is PoolLevel.LAST else ())), None)
     if victim is None:
-        is_backups_turn = room >= Room.SHORT or policy is WhenFull.STOP_WRITES
+        is_backups_turn = room >= PoolLevel.SHORT or policy is WhenFull.STOP_WRITES
     else:
-        is_backups_turn = room is Room.LAST or (victim not in there.expired and victim > (there.backup_at or 0))
+        is_backups_turn = room is PoolLevel.LAST or (victim not in there.expired and victim > (there.backup_at or 0))
     ends_backup = there.backup_at is not None and is_backups_turn
-    if victim is None or (ends_backup and room is not Room.LAST):
+    if victim is None or (ends_backup and room is not PoolLevel.LAST):
         return GuardAction(stop_writes=stops, ends_backup=ends_backup)
     is_loss = victim in there.kept or (policy is not WhenFull.GIVE_WAY and victim not in unprotected)
     return GuardAction(victim, is_loss, stops, ends_backup)
@@ -177,6 +179,6 @@ def choose_guard_action(room: Room, there: Snapshots, now: float, protect_days: 
 def writable_bytes(use: PoolUse, there: Snapshots, now: float, protect_days: int, policy: WhenFull) -> int | None:
     """Return how much clients can write before they are stopped. None if they will not be, or if something gives way
     first, which frees an unknown amount."""
-    action = choose_guard_action(Room.SHORT, there, now, protect_days, policy)
+    action = choose_guard_action(PoolLevel.SHORT, there, now, protect_days, policy)
     is_known = action.stop_writes and action.delete is None and not use.is_broken
-    return max(use.bytes_above(Room.SHORT), 0) if is_known else None
+    return max(use.bytes_above(PoolLevel.SHORT), 0) if is_known else None

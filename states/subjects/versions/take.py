@@ -10,7 +10,7 @@ from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.size_format import format_size
 from states.rules.backup import refuse_backup
 from states.subjects.versions.problems import CONVERT, GuardReport
-from states.subjects.versions.room import MIB, Room, least_free_bytes
+from states.subjects.versions.room import MIB, PoolLevel, least_free_bytes
 
 WORTH_A_TRIM_BYTES = 16 * MIB
 
@@ -51,7 +51,7 @@ def _why_none_for(facts: ClusterFacts, wanted: WantedResource, node: str, report
         return "it cannot be reached"
     if report is None or report.pool is None:
         return "its guard does not run"
-    if report.pool.use.room() >= Room.SHORT:
+    if report.pool.use.room() >= PoolLevel.SHORT:
         return f"its pool {report.pool.use}"
     return "its copy may lack writes" if refuse_backup(facts, wanted, node) else ""
 
@@ -63,7 +63,7 @@ def choose_trim(reports: Collection[GuardReport], why_not: Mapping[str, str], fr
 
     The very first version waits for that, because a volume that was thick takes all its room."""
     pools = (one.pool.use.size_bytes for one in reports if one.pool is not None)
-    frees_much = any(freed_bytes > least_free_bytes(Room.LOW, size) for size in pools)
+    frees_much = any(freed_bytes > least_free_bytes(PoolLevel.LOW, size) for size in pools)
     missing = next((node for node, why in why_not.items() if why), "")
     if frees_much and missing and all(one.last is None for one in reports):
         seen = f"the volume has to be trimmed first, which needs {missing}: {why_not[missing]}"
@@ -88,7 +88,7 @@ def refuse_restore_without_room(
     way to it."""
     advice = "to give up what is overwritten, and all later versions, type the same with --discard-newer"
     for one in reports:
-        spare = max(one.pool.use.bytes_above(Room.SHORT), 0) if one.pool is not None else 0
+        spare = max(one.pool.use.bytes_above(PoolLevel.SHORT), 0) if one.pool is not None else 0
         has_older = one.writable_bytes is None and min(one.versions, default=at) < at
         if written_bytes > spare and not has_older:
             sizes = f"{format_size(spare / 1024)}, and {format_size(written_bytes / 1024)}"

@@ -53,7 +53,7 @@ class WitnessFault(Enum):
 
 
 @frozen
-class Guard:
+class GuardFacts:
     """The program on a node that withdraws a frozen service, and feeds the watchdog. `note`: the device, or why there
     is none."""
 
@@ -74,7 +74,7 @@ class WitnessOnNode:
     trouble: str = ""  # why it did not
     boot_id: str = ""  # of the witness, without its dashes
     routed_through_peer: bool = False
-    guard: Guard | None = None  # None if it does not run
+    guard: GuardFacts | None = None  # None if it does not run
     guard_files: Installed = Installed.NO
     enrolled: Installed = Installed.NO  # the witness admits this node's key
     fault: WitnessFault = WitnessFault.SILENT  # counts only if it does not answer
@@ -94,7 +94,7 @@ class WitnessOnNode:
 NO_WITNESS = WitnessOnNode()
 
 
-def winners_wait_seconds(notice_seconds: float, guard: Guard | None) -> int:
+def winners_wait_seconds(notice_seconds: float, guard: GuardFacts | None) -> int:
     """How long the winner waits until the loser has withdrawn, or its watchdog has reset it. Both values are the
     loser's.
 

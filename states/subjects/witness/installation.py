@@ -14,13 +14,13 @@ from states.model.state_enums import (
 from states.model.state_table import OnNodes, Row, choose_row
 from states.subjects.installation.facts import Installed
 from states.subjects.installation.steps import digest_if_all_logins_known, installing_kind
-from states.subjects.witness.facts import NO_WITNESS, Guard, WatchdogKind
+from states.subjects.witness.facts import NO_WITNESS, GuardFacts, WatchdogKind
 
 
 def _after_guard_start(planned: PlannedStep) -> ClusterFacts:
     found = planned.node.witness
     return planned.with_node(
-        witness=evolve(found, guard_files=Installed.SAME, guard=found.guard or Guard(WatchdogKind.NONE))
+        witness=evolve(found, guard_files=Installed.SAME, guard=found.guard or GuardFacts(WatchdogKind.NONE))
     )
 
 

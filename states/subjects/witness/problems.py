@@ -11,7 +11,7 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_edit
 from states.rules.invariants import BOOT_SECONDS
-from states.subjects.witness.facts import Guard, WatchdogKind, WatchdogLimit, WitnessFault
+from states.subjects.witness.facts import GuardFacts, WatchdogKind, WatchdogLimit, WitnessFault
 
 NO_WITNESS = ProblemKind("no-witness", Severity.WARNING)
 MISPLACED = ProblemKind("witness-depends-on-node", Severity.WARNING)
@@ -118,7 +118,7 @@ def _findings_of_node(node: NodeFacts, facts: ClusterFacts) -> Iterator[Problem]
         yield from _watchdog_findings(node.name, found.guard)
 
 
-def _watchdog_findings(node: str, guard: Guard) -> Iterator[Problem]:
+def _watchdog_findings(node: str, guard: GuardFacts) -> Iterator[Problem]:
     if guard.watchdog in WEAK_WATCHDOGS:
         what = (
             f"{WEAK_WATCHDOGS[guard.watchdog]}. No data is at risk, but if it hangs it could keep the service's address"

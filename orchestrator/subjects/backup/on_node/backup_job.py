@@ -30,7 +30,7 @@ from orchestrator.subjects.backup.on_node.files import (
     unpack,
     used_bytes,
 )
-from orchestrator.subjects.backup.on_node.job import Job
+from orchestrator.subjects.backup.on_node.job import NodeJob
 from orchestrator.subjects.backup.on_node.record import keep_record, stored_record
 from orchestrator.subjects.backup.on_node.restic import MANIFEST_FORMAT, TAG, TOO_LONG, literal_pattern
 
@@ -46,7 +46,7 @@ VIEW_SECONDS = 120
 FIRST_RESTIC_WITH_NO_SCAN = (0, 15)
 
 
-class Backup(Job):
+class Backup(NodeJob):
     """The job that backs up the views of the snapshots, and tries a restore if the request asks for one. The node keeps
     the views for as long as `keeper` runs."""
 

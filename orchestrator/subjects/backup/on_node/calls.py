@@ -28,7 +28,7 @@ from orchestrator.subjects.backup.on_node.files import (
     run_tool,
     server_folder,
 )
-from orchestrator.subjects.backup.on_node.job import Job, run_job, start_job, stop_job
+from orchestrator.subjects.backup.on_node.job import NodeJob, run_job, start_job, stop_job
 from orchestrator.subjects.backup.on_node.record import keep_record
 from orchestrator.subjects.backup.on_node.restic import Restic, complete_backups, fetch_settings
 from orchestrator.subjects.backup.on_node.restore_job import Restore
@@ -127,7 +127,9 @@ def read_request(job_file: str) -> dict[str, Any]:
     return request
 
 
-def answer(request: dict[str, Any], calls: Iterable[Callable[[dict[str, Any]], Any]], job: type[Job] | None) -> None:
+def answer(
+    request: dict[str, Any], calls: Iterable[Callable[[dict[str, Any]], Any]], job: type[NodeJob] | None
+) -> None:
     """Run the job if there is one. Otherwise run the one of `calls` that the request names, and print its answer."""
     os.umask(0o022)
     os.environ["PATH"] = PATH

@@ -42,7 +42,7 @@ OTHER_KIND = "another kind of file has this name now. Rename that, or use --to"
 TIME = re.compile(r"(\d+)-(\d+)-(\d+)T(\d+):(\d+):(\d+)(?:\.(\d+))?(?:Z|([+-])(\d+):(\d+))")
 
 
-class Changes:
+class FetchedChanges:
     """`counts`: by what is done to a name. `listed`: the first names of each kind, with why they have failed."""
 
     def __init__(self) -> None:
@@ -100,13 +100,13 @@ def difference(entry: dict[str, Any], now: os.stat_result) -> str:
     return "" if is_untouched else UNSURE
 
 
-class Comparison:
+class BackupComparison:
     """Compares `source` in the request's snapshot with `target` below the open mount `top`. `fetched_bytes`: the room
     that the fetched files need. `new_tops`: how many new names lie in folders that exist."""
 
     def __init__(self, request: dict[str, Any], top: int) -> None:
         self.request, self.top, self.holders = request, top, FileHolders(request["mount"])
-        self.changes, self.fetched_bytes, self.new_tops = Changes(), 0, 0
+        self.changes, self.fetched_bytes, self.new_tops = FetchedChanges(), 0, 0
         self._batches: list[Batch] = []
         self._wanted: list[_Wanted] = []
         self._open: list[_Folder] = []

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.subjects.backup.on_node.calls import answer, read_request
-from orchestrator.subjects.backup.on_node.comparison import Comparison
+from orchestrator.subjects.backup.on_node.comparison import BackupComparison
 from orchestrator.subjects.backup.on_node.fetch import FIRST_RESTIC_THAT_GOES_ON
 from orchestrator.subjects.backup.on_node.file_job import STAGING_FOLDER, FileRestore
 from orchestrator.subjects.backup.on_node.files import STATE_FOLDER, read_word, run_tool
@@ -54,7 +54,7 @@ def plan_restore(request: dict[str, Any]) -> dict[str, Any]:
             return {"outcome": "exists"}
         job = {"backup": backup, "snapshot": snapshot, "source": source.names, "target": target, "is_copy": bool(to)}
         job.update(planned_at=began, has_batches=restic.version() >= FIRST_RESTIC_THAT_GOES_ON)
-        compared = Comparison({**request, **job}, top)
+        compared = BackupComparison({**request, **job}, top)
         try:
             compared.run(restic)
         except (NotADirectoryError, FileNotFoundError) as error:

@@ -15,11 +15,19 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from orchestrator.subjects.backup.on_node.comparison import CHANGED, FAILED, KEPT, NEW, OTHER_KIND, Changes, Comparison
+from orchestrator.subjects.backup.on_node.comparison import (
+    CHANGED,
+    FAILED,
+    KEPT,
+    NEW,
+    OTHER_KIND,
+    BackupComparison,
+    FetchedChanges,
+)
 from orchestrator.subjects.backup.on_node.failure import describe_failure
 from orchestrator.subjects.backup.on_node.fetch import fetch_batches, limit_memory
 from orchestrator.subjects.backup.on_node.files import remove, replace_file, run_tool, server_folder
-from orchestrator.subjects.backup.on_node.job import Job
+from orchestrator.subjects.backup.on_node.job import NodeJob
 from orchestrator.subjects.backup.on_node.lookup import as_listed, folders_along, names_in, path_of, status_of
 from orchestrator.subjects.clients.holders import FileHolders
 from orchestrator.subjects.placing.file_rights import FileRights, read_rights, set_rights, unless_attribute_is_missing
@@ -36,7 +44,7 @@ STAGING_FOLDER, TREE = "fetched", "tree"
 READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
 
 
-class FileRestore(Job):
+class FileRestore(NodeJob):
     """Compares again, fetches what differs, and gives it its names. The changes go into the file `result`."""
 
     def run(self) -> None:
@@ -63,7 +71,7 @@ class FileRestore(Job):
             remove(folder)
 
     def _restore(self, top: int, staging: Path) -> dict[str, Any]:
-        request, compared = self.request, Comparison(self.request, top)
+        request, compared = self.request, BackupComparison(self.request, top)
         limit_memory(self.restic, request["backup"])
         compared.run(self.restic)
         batches = list(compared.batches())
@@ -76,7 +84,7 @@ class FileRestore(Job):
         target = f"/proc/self/cwd/{TREE}"
         too_long = fetch_batches(self.restic, request["snapshot"], batches, target, show, folder=str(staging))
         run_tool("sync", "-f", str(staging))
-        placer = Placer(request)
+        placer = TreeMover(request)
         with opened(str(staging / TREE), OPEN_FOLDER) as tree:
             placer.run(tree, top)
         run_tool("sync", "-f", str(staging))
@@ -112,12 +120,12 @@ def _is_same(staged: int, staged_name: str, folder: int, name: str) -> bool:
         return all(map(bytes.__eq__, read_range(ours, 0, was.st_size), read_range(theirs, 0, was.st_size)))
 
 
-class Placer:
+class TreeMover:
     """Moves the fetched tree into the mount. `new_tops`: how many names it has added to folders that exist."""
 
     def __init__(self, request: dict[str, Any]) -> None:
         self.request, self.holders = request, FileHolders(request["mount"])
-        self.changes, self.new_tops = Changes(), 0
+        self.changes, self.new_tops = FetchedChanges(), 0
         self._replaced: set[int] = set()  # inodes with further names, whose ctime this job has changed
 
     def run(self, tree: int, top: int) -> None:

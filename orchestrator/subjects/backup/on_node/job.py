@@ -25,7 +25,7 @@ RATE_SECONDS = 600
 """The time left follows from the progress within so long."""
 
 
-class Job(ABC):
+class NodeJob(ABC):
     """A backup or a restore on this node. It shows its progress in the file `state`."""
 
     def __init__(self, request: dict[str, Any]) -> None:
@@ -53,7 +53,7 @@ class Job(ABC):
         """Do the job's work. A failure is recorded, not raised."""
 
 
-def run_job(request: dict[str, Any], kind: type[Job]) -> None:
+def run_job(request: dict[str, Any], kind: type[NodeJob]) -> None:
     """Run a job in this process. The lock on descriptor 9 lets a shell see that the job runs, without starting a
     process."""
     folder = Path(request["job_folder"])

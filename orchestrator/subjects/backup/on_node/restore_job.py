@@ -32,12 +32,12 @@ from orchestrator.subjects.backup.on_node.files import (
     run_tool,
     server_folder,
 )
-from orchestrator.subjects.backup.on_node.job import Job
+from orchestrator.subjects.backup.on_node.job import NodeJob
 from orchestrator.subjects.backup.on_node.mounts import without_flushes
 from orchestrator.subjects.backup.on_node.restic import fetch_settings
 
 
-class Restore(Job):
+class Restore(NodeJob):
     """The job that restores a backup. Each file system is marked until the restore is complete, and the layer `users`
     does not start on a marked one."""
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 from typing import Any
 
-from orchestrator.subjects.contents.on_node.walk import Folder, Walk, WalkError, fold_case
+from orchestrator.subjects.contents.on_node.walk import Walk, WalkedFolder, WalkError, fold_case
 
 NOT_UTF8, CHARACTER, ENDING, RESERVED, TWIN = "not-utf-8", "forbidden-character", "forbidden-ending", "reserved", "twin"
 LONG_PATH, OWNER, GROUP, BROKEN_LINK = "long-path", "unknown-owner", "unknown-group", "broken-link"
@@ -110,12 +110,12 @@ class _Search:
             self._check_entry(folder, name, found, share_depth, is_first=len(folder.names) == len(start))
         self._check_names(last, listed)
 
-    def _check_names(self, folder: Folder | None, listed: Sequence[str]) -> None:
+    def _check_names(self, folder: WalkedFolder | None, listed: Sequence[str]) -> None:
         for kind, name, new in renames_in(listed, self._encoding):
             self.note(kind, (*(folder.names if folder else ()), name), new=new)
 
     def _check_entry(
-        self, folder: Folder, name: str, found: os.stat_result, share_depth: int, *, is_first: bool
+        self, folder: WalkedFolder, name: str, found: os.stat_result, share_depth: int, *, is_first: bool
     ) -> None:
         """A folder stands for all in it that has the same unknown owner."""
         for kind, own, above in (

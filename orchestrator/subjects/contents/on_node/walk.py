@@ -18,7 +18,7 @@ class WalkError(Exception):
     """Its text is for the owner."""
 
 
-class Folder(NamedTuple):
+class WalkedFolder(NamedTuple):
     """`names`: from the top of the file system. `descriptor` is open while the folder's entries are yielded."""
 
     names: tuple[str, ...]
@@ -72,14 +72,14 @@ class Walk:
         most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # a descriptor for each level
 
-    def below(self, names: Sequence[str]) -> Iterator[tuple[Folder, str, os.stat_result]]:
+    def below(self, names: Sequence[str]) -> Iterator[tuple[WalkedFolder, str, os.stat_result]]:
         """Yield each entry with its folder, those of one folder in a row. Raises OSError if the first folder cannot be
         opened, and WalkError if the file system goes away."""
         descriptor, true_names = open_path(self.top, names)
         above: list[tuple[int, list[str]]] = []
         path = list(true_names)
         while True:
-            folder, inner = Folder(tuple(path), descriptor, os.fstat(descriptor)), []
+            folder, inner = WalkedFolder(tuple(path), descriptor, os.fstat(descriptor)), []
             for name, found in self._entries(folder):
                 if stat.S_ISDIR(found.st_mode):
                     inner.append(name)
@@ -103,7 +103,7 @@ class Walk:
             path.pop()
         return None
 
-    def _entries(self, folder: Folder) -> Iterator[tuple[str, os.stat_result]]:
+    def _entries(self, folder: WalkedFolder) -> Iterator[tuple[str, os.stat_result]]:
         try:
             with os.scandir(folder.descriptor) as entries:
                 for entry in _in_order_of_disk(entries):
