@@ -66,10 +66,11 @@ def find_page_or_part(topic: str, known: Mapping[str, str]) -> tuple[ManualExcer
     """The page with this name or path, or the section that has this short name. Empty if there is neither."""
     name = topic.lower().removeprefix("docs/").removesuffix(".md")
     name = next((page for page, path in page_paths().items() if path == f"{name}.md"), name)
-    return _excerpt_at(read_topic_aliases().get(name, name), known)
+    return excerpt_at(read_topic_aliases().get(name, name), known)
 
 
-def _excerpt_at(place: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
+def excerpt_at(place: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, ...]:
+    """The "PAGE" or "PAGE#Heading". Empty if there is none."""
     page, _, heading = place.partition("#")
     if page not in known:
         return ()
@@ -93,9 +94,9 @@ def search_manual(topic: str, known: Mapping[str, str]) -> tuple[ManualExcerpt, 
     if place := next((place for words, place in tasks if words == asked), ""):
         entries = [entry for name in sorted(known) for entry in _cached_page_entries(name, known[name])]
         defining = (one.found for one in _entries_with_name(" ".join(topic.split()), entries) if one.is_definition)
-        return *_excerpt_at(place, known), *defining
+        return *excerpt_at(place, known), *defining
     mentioned = dict.fromkeys(place for words, place in tasks if len(words) > 1 and words <= asked)
-    return _search_pages(topic, known) or tuple(one for place in mentioned for one in _excerpt_at(place, known))
+    return _search_pages(topic, known) or tuple(one for place in mentioned for one in excerpt_at(place, known))
 
 
 def _telling_words(text: str) -> frozenset[str]:

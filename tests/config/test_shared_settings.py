@@ -158,7 +158,7 @@ def test_a_supervisor_notices_that_the_shared_file_has_changed(tmp_path, monkeyp
 
 
 def test_the_example_of_the_manual(tmp_path):
-    page = manual_text("many-clusters")
+    page = manual_text("monitoring#Many clusters")
     shared, own = re.findall(r"^```toml\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
     path = written(tmp_path, shared)
     path.write_text(own + OWN[OWN.index("[node.a]") :])

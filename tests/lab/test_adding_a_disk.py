@@ -57,7 +57,7 @@ def test_a_second_disk_a_second_file_system_and_larger_disks(nodes):
     describe(nodes, ['size = "100M"'], [])
     nodes.up("-q")
     nodes.both(WRITER)
-    with following("adding-a-disk.md", nodes) as page:
+    with following("storage#Adding a disk to a GFS2", nodes) as page:
         more = [*(page.line() for _ in range(4)), "ping_timeout = 50"]
         also_on, size = page.line(), page.line()
         describe(nodes, [also_on, size], more)

@@ -106,7 +106,7 @@ def replace_the_node(pair: ServicePair) -> None:
 
 
 def renumber(pair: ServicePair) -> None:
-    with following("changing.md", pair) as page:
+    with following("upkeep#Changing a pair while it serves", pair) as page:
         page.type("ip addr add")
         page.type("ip addr add")
         pair.changes |= {f'"10.98.0.{number}"': f'"10.97.0.{number}"' for number in (11, 12)}

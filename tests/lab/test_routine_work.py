@@ -186,8 +186,8 @@ def supervising(pair, name):
 
 
 def test_the_page_about_verifies(pair):
-    apply, verify, repair = commands_of("verifying.md")
-    (added,) = toml_of("verifying.md")
+    apply, verify, repair = commands_of("storage#Comparing the copies regularly")
+    (added,) = toml_of("storage#Comparing the copies regularly")
     hours = "-".join(time.strftime("%H:%M", time.localtime(time.time() + 3600 * later)) for later in (-1, 2))
     added = added.removeprefix("[resource.r0]\n").replace("01:00-04:00", hours)
     pair.at.write_text(f'{pair.at.read_text()}{added}listen = ""\n')

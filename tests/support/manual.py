@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from orchestrator.documentation_search import find_page_or_part, read_manual_pages
+from orchestrator.documentation_search import excerpt_at, find_page_or_part, read_manual_pages
 
 
 def manual_text(topic: str) -> str:
-    """The page or the section that `orchestrate explain TOPIC` opens."""
-    (found,) = find_page_or_part(topic, read_manual_pages())
+    """The page or the section that `orchestrate explain TOPIC` opens, or else the section PAGE#Heading."""
+    pages = read_manual_pages()
+    (found,) = excerpt_at(topic, pages) if "#" in topic else find_page_or_part(topic, pages)
     return found.text + "\n"

@@ -17,7 +17,7 @@ from tests.users.pair_support import CLUSTER, OWN_SHARES, PREPARE, Pair
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]  # the image may have to be built
 
-PAGE = manual_text("old-nas")
+PAGE = manual_text("migrating#Bringing an old NAS's files over")
 USERS = ("anna", "bob", "carl")
 TABLE = 'user,password,groups\nanna,word,"staff, sales"\nbob,word,"staff, sales"\ncarl,word,staff\n'
 OLD_NAS = """set -e
