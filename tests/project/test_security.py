@@ -29,7 +29,7 @@ HELD = {
     "passwords in cluster.toml": "node/test_redacting_transport.py: test_complaints_and_fence_agents_have_none_either",
     "the password for `sudo`": "ssh/test_sudo.py: test_the_password_is_in_no_process_list",
     "passwords on a node": "ssh/test_node_gets.py: test_no_secret_of_a_script_is_in_the_list_of_processes",
-    "passwords of fence agents": "subjects/fencing/test_fence_script.py: test_whether_the_agent_reaches_the_power_switch",
+    "passwords of fence agents": "layers/fencing/test_fence_script.py: test_whether_the_agent_reaches_the_power_switch",
     "a crash report": "project/test_security.py: test_a_crash_report_is_private",
     "URLs for alerts": "supervisor/test_apprise.py: test_the_url_is_in_no_argument_and_no_error",
     "a bundle for support": "cli/test_support_bundle.py: test_a_bundle_has_what_support_needs_and_no_secret",

@@ -74,7 +74,7 @@ def test_clustat_without_rgmanager_manages_nothing() -> None:
 
 
 def test_every_text_is_read_here() -> None:
-    here = (CAPTURES.parents[1] / "tests/subjects/rhcs/test_cluster_tools.py").read_text()
+    here = (CAPTURES.parents[1] / "tests/layers/rhcs/test_cluster_tools.py").read_text()
     for path in (CAPTURES / "rhcs").glob("*.txt"):
         assert path.stem.startswith(("proc-", "events-")) or f'"{path.stem}"' in here, path.name
 
