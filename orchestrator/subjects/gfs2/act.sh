@@ -81,7 +81,7 @@ start_mount() {
 	forget_prepared "$3"
 	at_primary "$5" && mkdir -p "$3" && in_fstab "$1" "$2" "$3" "$4" || return
 	! have chattr || seal "$3" # after an umount by hand, smbd would confirm writes onto the root disk
-	[ "$8" != off ] || turn_caches_off "/dev/$1/$2" >/dev/null # `up` and `check` name a disk that refuses
+	[ "$8" != off ] || turn_caches_off "/dev/$1/$2" >/dev/null # of write_cache.sh. `up` names a disk that refuses
 	there=$(journals "/dev/$1/$2")
 	if [ "$there" -ge "$6" ] || [ "$there" -eq 0 ]; then # 0: it cannot be counted; mount says what is wrong
 		mount_gfs2 "$@"

@@ -12,7 +12,8 @@ from orchestrator.text.read_shell_scripts import read_scripts
 
 def _make_volume_layer_driver(kind: str) -> LayerDriver:
     step = partial(steps.volume_step_argv, kind)
-    return LayerDriver(parse.volume_layer_fact, step, step)
+    scripts = ("subjects/gfs2/write_cache.sh",) if kind == "mount" else ()
+    return LayerDriver(parse.volume_layer_fact, step, step, scripts=scripts)
 
 
 GFS2 = Subject(
@@ -23,7 +24,7 @@ GFS2 = Subject(
         **{kind: _make_volume_layer_driver(kind) for kind in (*parse.VOLUME_READERS, "disks")},
     },
     look_script=read_scripts("subjects/gfs2/look.sh"),
-    act_script=read_scripts("subjects/gfs2/write_cache.sh", "subjects/gfs2/act.sh"),
+    act_script=read_scripts("subjects/gfs2/act.sh"),
     look_calls=steps.volume_probe_argvs,
     files=files.lvm_files,
     programs=files.gfs2_programs,

@@ -70,9 +70,7 @@ def test_a_mount_point_that_cannot_be_sealed_is_a_note(node):
 def test_the_mount_of_a_gfs2_protects_the_folder_and_never_what_is_mounted_on_it(node, tmp_path, mounted):
     (tmp_path / "at").mkdir()
     (tmp_path / "link").symlink_to(tmp_path)
-    start = (
-        "in_fstab() { :; }; journals() { echo 2; }; mount_gfs2() { :; }; start_mount vg lv $T/link/at noatime 0 2 8 off"
-    )
+    start = "in_fstab() { :; }; journals() { echo 2; }; mount_gfs2() { :; }; start_mount vg lv $T/link/at noatime 0 2 8 kept"
     tried = "touch $M/a 2>/dev/null && echo written"
     assert node.call(f"{start}; {tried}", mounted=mounted) == ("written\n" if mounted else "")
     assert node.call(tried, mounted=False) == ""
