@@ -66,6 +66,7 @@ from states.model.service_checks import PartlyServingLayer, failed_check_advice
 from states.model.state_enums import ConnectionState, DiskState, Layer, Resource, Role
 from states.planning.frozen_io_advice import advice_while_io_frozen
 from states.planning.next_step_advice import next_step
+from states.planning.plan import build_plan
 from states.planning.running_fence import advice_while_fence_runs
 from states.rules.node_reachability import evidence_node_is_running, how_to_fence_node, task_for_silent_node
 from states.subjects.drift.problems import missing_safeguard_problems
@@ -318,7 +319,7 @@ def _resource_alarms(
         evidence_and_advice_for_state(goal, facts, pair, state) if state in RESOURCE_WAY_OUT else (sides, STATUS_ADVICE)
     )
     if state is S.INCONSISTENT and remedy == RESOURCE_WAY_OUT[state][1]:
-        remedy = Advice("to make the first copy", UP)  # which asks for a decision only if a disk has data
+        remedy = _advise_first_copy(goal, facts)
     elif state is S.DEGRADED and remedy == RESOURCE_WAY_OUT[state][1] and not pair.has_unobserved_side:
         remedy = STATUS_ADVICE  # both nodes answer, so there is none to switch on
     failing = [
@@ -457,3 +458,11 @@ def is_lowest_faulty_layer(
     below = {effective_layer_fact(stack, facts, need, node.name).state for need in stack.layers_below(placed.name)}
     hangs = effective_layer_fact(stack, facts, placed, node.name).state is L.HUNG
     return below <= {L.UP} or (hangs and L.HUNG not in below)
+
+
+def _advise_first_copy(goal: Goal, facts: ClusterFacts) -> Advice:
+    """If a disk has data, `up` would only ask for a decision."""
+    refused = build_plan(evolve(goal, unasked=False), facts).refused
+    if refused is not None and refused.rule == "no-force-primary":
+        return refused.advice
+    return Advice("to make the first copy", UP)

@@ -56,6 +56,10 @@ def test_starts_from_which_bad_advice_is_tried(name, end):
     assert walk.end is end, "\n".join((walk.why, *walk.steps))
 
 
+def test_an_alert_promises_no_first_copy_where_a_disk_has_data():
+    assert by_name()["situation/new-metadata-over-data-both"].walk(0, sources.alerts).end is End.DECISION
+
+
 @pytest.mark.parametrize("side", ["first", "second"])
 def test_with_tickets_the_survivor_serves_before_a_node_with_a_dead_bmc_is_back(side):
     walk = by_name()[f"service with tickets/the {side} node loses its power with its BMC"].walk(0, sources.status)
