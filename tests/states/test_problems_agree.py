@@ -169,11 +169,12 @@ def test_the_alarms_of_a_node_that_is_off_advise_the_same():
     assert compared
 
 
-@pytest.mark.parametrize("name", ["inconsistent", "volumes-one-is-new"])
-def test_the_alarm_of_new_disks_advises_the_first_copy(name):
+@pytest.mark.parametrize(("name", "command"), [("inconsistent", "up"), ("volumes-one-is-new", "down")])
+def test_the_alarm_of_new_disks_advises_the_next_step_to_the_first_copy(name, command):
+    """`up` makes no first copy while a node is Primary."""
     case = load(HERE / name)
     (alarm,) = Assessment(plain_goal(case), case.facts).problems
-    assert alarm.advice.command == ("orchestrate", "up")
+    assert alarm.advice.command == ("orchestrate", command)
 
 
 @pytest.mark.parametrize(
