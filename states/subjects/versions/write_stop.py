@@ -27,15 +27,16 @@ class StopSigns:
     is_recorded: bool
 
 
-W, US, AWAITED = Writes, TransitionTrigger.US, TransitionTrigger.AWAITED
+W = Writes
+AWAITED = TransitionTrigger.AWAITED  # the guard moves by itself, and no step is sent to it
 
 # fmt: off
 TABLE = (
     #   event           from        to          by
     Row("find_record",  W.ALLOWED,  W.STOPPING, AWAITED, when=lambda signs: signs.is_recorded),
-    Row("record_stop",  W.ALLOWED,  W.STOPPING, US,      when=lambda signs: signs.is_wanted),
+    Row("record_stop",  W.ALLOWED,  W.STOPPING, AWAITED, when=lambda signs: signs.is_wanted),
     Row("allow_writes", W.STOPPING, W.ALLOWED,  AWAITED, when=lambda signs: not signs.is_recorded),
-    Row("close_shares", W.STOPPING, W.STOPPED,  US),
+    Row("close_shares", W.STOPPING, W.STOPPED,  AWAITED),
     Row("allow_writes", W.STOPPED,  W.ALLOWED,  AWAITED, when=lambda signs: not signs.is_recorded),
 )
 # fmt: on
