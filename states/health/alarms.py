@@ -125,11 +125,7 @@ def cluster_alarms(
     found = (
         *(one for one in outages.values() if one.key not in resources),
         *(one for node in facts.nodes if node.name not in kept for one in _node_alarms(goal, facts, serving, node)),
-        *(
-            Problem(UNGUARDED, wanted.name, one.evidence, "nothing is taken over until that changes", one.advice)
-            for wanted, pair in pairs
-            for one in missing_safeguard_problems(facts, wanted)
-        ),
+        *(one for wanted, pair in pairs for one in _missing_safeguard_alarms(goal, facts, wanted, pair)),
         *resources.values(),
         *(one for wanted, pair in pairs for one in _missing_tie_breaker_alarms(facts, wanted, kept)),
         *(one for wanted, pair in pairs for one in _drbd_prerequisite_alarms(goal, facts, wanted, pair, kept)),
@@ -347,6 +343,14 @@ def _resource_alarms(
             else Advice("to see what each node has changed by now", orchestrate_command("status"))
         )
     yield Problem(kind, wanted.name, f"{wanted.name} {what}", evidence.removeprefix(f"{state.value}: "), remedy)
+
+
+def _missing_safeguard_alarms(goal: Goal, facts: ClusterFacts, wanted: WantedResource, pair: Pair) -> Iterator[Problem]:
+    """`up` changes settings only on a resource that is whole. Any other fault of the resource has to be mended first."""
+    is_whole = is_at_or_beyond_goal_state(goal, wanted, classify_pair(pair)) and not pair.has_unobserved_side
+    for one in missing_safeguard_problems(facts, wanted):
+        advice = STATUS_ADVICE if one.advice.command == UP and not is_whole else one.advice
+        yield Problem(UNGUARDED, wanted.name, one.evidence, "nothing is taken over until that changes", advice)
 
 
 def _missing_tie_breaker_alarms(facts: ClusterFacts, wanted: WantedResource, kept: frozenset[str]) -> Iterator[Problem]:
