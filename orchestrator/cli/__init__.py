@@ -19,8 +19,7 @@ from click.shell_completion import CompletionItem
 
 from orchestrator import __version__
 from orchestrator.advice_output import GIVEN_CONFIG_PATH, add_current_config_flag
-from orchestrator.cli.guesses import ANSWERS, usual_spelling
-from orchestrator.cli.suggesting_group import SuggestingGroup
+from orchestrator.cli.suggesting_group import ANSWERS, SuggestingGroup, usual_spelling
 from orchestrator.errors import ConfigError, OrchestrateError
 from orchestrator.text.wrap_text import wrap_to_width
 from states.model.remedy import orchestrate_command

@@ -1,20 +1,22 @@
-"""`orchestrate check`."""
+"""`orchestrate check`: what is wrong with a cluster or weak in its set-up. For a folder, the worst finding of each
+cluster."""
 
 from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 
 import anyio
 import click
 
 from orchestrator.advice_output import finding_to_json
-from orchestrator.cli.check_folder import check_folder, check_folder_offline
-from orchestrator.cli.check_offline import check_offline
-from orchestrator.cli.common import connect_to_nodes, read_config, wall_clock
+from orchestrator.cli.check_offline import check_offline, offline_findings, parse_config_offline
+from orchestrator.cli.common import complete_config_from_nodes, connect_to_nodes, read_config, wall_clock
+from orchestrator.cli.overview import Overview, show_overview
 from orchestrator.config import Config
+from orchestrator.config.errors import ConfigMistakesError
 from orchestrator.config.folder import is_folder
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.run_health_checks import add_health_check_results
@@ -23,14 +25,57 @@ from orchestrator.probes.all_probes import ask_probes
 from orchestrator.probes.health import cluster_health
 from orchestrator.probes.probe import Question
 from orchestrator.render import print_findings, print_supervisor_and_next_step
+from orchestrator.render.overview import ClusterRow
 from orchestrator.run.fencing import ALL_OFF_EXIT_CODE, PowerStatus, query_power_status, wrong_agent_advice
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
+from states.health.assessment import Assessment
 from states.health.cluster_findings import exit_code_for_findings, with_standing_alarms
+from states.health.serving_summary import ServingState
 from states.health.unserved import facts_with_probed_outages
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import APPLY_CONFIG, CHECK, UP, Advice, advise_decision, advise_edit
 from states.model.state_enums import Direction, Layer
+from states.watch.cluster_health import judge_findings
+
+CollectFindings = Callable[[Config], Awaitable[tuple[tuple[Problem, ...], ClusterFacts]]]
+
+
+def check_folder(folder: Path, collect: CollectFindings, command: str, as_json: bool) -> int:
+    """Check all clusters at once, and return the exit code. `command`: what checks one of them in the same way."""
+
+    async def make_row(written: Config) -> ClusterRow:
+        config = await complete_config_from_nodes(written)
+        found, facts = await collect(config)
+        served = Assessment(config.build_goal(Direction.UP), facts).serving.answer
+        return _row_from_findings(config, found, served, exit_code_for_findings(found))
+
+    return show_overview(Overview.read(folder), make_row, command, as_json)
+
+
+def check_folder_offline(folder: Path, as_json: bool) -> int:
+    """Only read the files, and return the exit code."""
+    notes: dict[Path, tuple[Problem, ...]] = {}
+
+    def read_file(path: Path) -> Config:
+        parsed = parse_config_offline(path)
+        if parsed.mistakes:
+            raise ConfigMistakesError(path, parsed.mistakes)
+        notes[path] = offline_findings(path, parsed)
+        return parsed.config
+
+    async def make_row(config: Config) -> ClusterRow:
+        return _row_from_findings(config, notes[config.path], None, 0)
+
+    return show_overview(Overview.read(folder, read_file), make_row, "check --offline", as_json)
+
+
+def _row_from_findings(
+    config: Config, found: tuple[Problem, ...], served: ServingState | None, code: int
+) -> ClusterRow:
+    details: dict[str, object] = {"findings": [finding_to_json(one, config.path) for one in found]}
+    return ClusterRow(config.path, config.cluster.name, judge_findings(found, served), code, details)
+
 
 NO_FENCING_TO_TEST = ProblemKind("no-fencing-to-test", Severity.NOTICE)
 AGENTS_NOT_INSTALLED = ProblemKind("agents-not-installed", Severity.WARNING)

@@ -7,16 +7,29 @@ import sys
 from pathlib import Path
 
 import click
+from attrs import evolve
 
 from orchestrator.advice_output import finding_to_json
 from orchestrator.config.errors import ConfigMistake, escape_control_characters
-from orchestrator.config.load import ParsedConfig
-from orchestrator.config.parse_offline import parse_config_offline
+from orchestrator.config.load import ParsedConfig, parse_config_leniently
+from orchestrator.config.secret_sources import UnreadSecretMistake
 from orchestrator.errors import ConfigError
 from orchestrator.render import make_console, print_wrapped
 from orchestrator.render.config_summary import config_summary_lines
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_edit
+
+
+def parse_config_offline(path: Path) -> ParsedConfig:
+    """As `parse_config_leniently`, but a secret that cannot be read is a note. Do not act on the result, because a
+    placeholder stands for that secret."""
+    found = parse_config_leniently(path)
+    unread = [one for one in found.mistakes if isinstance(one, UnreadSecretMistake)]
+    notes = (evolve(one, what=f"{one.what}, so other commands refuse this file here") for one in unread)
+    return evolve(
+        found, mistakes=tuple(one for one in found.mistakes if one not in unread), notes=(*found.notes, *notes)
+    )
+
 
 CONFIG_MISTAKE = ProblemKind("config-mistake", Severity.WARNING)
 

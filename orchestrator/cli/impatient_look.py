@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
 import anyio
 from attrs import define, field
+from rich.text import Text
 
 from orchestrator.cli.common import connect_to_nodes, wall_clock
 from orchestrator.config import Config
@@ -17,10 +19,42 @@ from orchestrator.node_call import run_program
 from orchestrator.probes.all_probes import collect_answers
 from orchestrator.probes.probe import Question
 from orchestrator.transport import Transport
+from states.health.assessment import Assessment
 from states.health.unserved import facts_with_probed_outages
 from states.model.facts import ClusterFacts, NodeFacts
+from states.model.layer_names import describe_layer
 from states.model.problem import Problem
-from states.model.state_enums import Node
+from states.model.state_enums import Direction, Layer, Node
+
+
+def first_answer_lines(config: Config, answers: Mapping[str, NodeFacts], seconds: float) -> list[Text]:
+    """Return the lines about the nodes that have answered so far. They have no diagnosis and no advice, because both
+    depend on the answer that is missing. `seconds`: waited so far."""
+    facts = ClusterFacts(tuple(answers.get(name) or NodeFacts(name, Node.UNREACHABLE) for name in config.node_names))
+    serving = Assessment(config.build_goal(Direction.UP), facts).serving.nodes
+    lines = [
+        line for node in facts.nodes if node.name in answers for line in _node_lines(config, node, node.name in serving)
+    ]
+    missing = " and ".join(name for name in config.node_names if name not in answers)
+    what = f"Waiting for {missing}" if missing else "Asking again"
+    return [*lines, Text(f"{what} ... {seconds:.0f} s", "yellow")]
+
+
+def _node_lines(config: Config, node: NodeFacts, serves: bool) -> Iterator[Text]:
+    if not node.reachable:
+        yield Text(f"{node.name} {'did not answer in time' if node.late else 'cannot be reached'}", "bold red")
+        return
+    yield Text(f"{node.name} answers{', and it serves' if serves else ''}", "bold")
+    for fencing in node.fencing:
+        yield Text(f"  it waits until {fencing.victim} is off", "bold red")
+    for fact in node.layers:
+        if fact.state in (Layer.HUNG, Layer.FAILED):
+            yield Text(f"  {describe_layer(fact.name, fact.state)}: {fact.detail}", "bold red")
+    for name in config.resource if node.name in config.storage_nodes else ():
+        side = node.side(name)
+        states = f"{side.role.value}, {side.disk.value}, {side.connection.value}"
+        yield Text(f"  {name} is {'Down' if side.configured is False else states}")
+
 
 if TYPE_CHECKING:
     from rich.text import Text
@@ -66,7 +100,6 @@ class ImpatientLook:
 
     def lines_so_far(self, _height: int) -> list[Text]:
         """Return the lines about the answers so far, for `run_with_passing_lines`."""
-        from orchestrator.render.first_answers import first_answer_lines
 
         now = anyio.current_time()
         due = min([self._began + SILENCE_SECONDS, *(node.seen_at + SKEW_SECONDS for node in self.answers.values())])

@@ -23,16 +23,15 @@ from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config
 from orchestrator.drbd.adopt.generate_config import (
     render_minimal_toml,
+    suggested_service_toml,
 )
 from orchestrator.drbd.adopt.node_survey import NodeSurvey
 from orchestrator.drbd.adopt.suggest_file_server import describe_file_server, survey_file_server
-from orchestrator.drbd.adopt.suggest_services import suggested_service_toml
 from orchestrator.errors import ConfigError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.subjects.backup.init_from_sheet import write_rebuilt_pair
 from orchestrator.subjects.backup.sheet import read_sheet
-from orchestrator.subjects.installation.fetch import fetch_config
-from orchestrator.subjects.installation.in_force import read_file_in_force
+from orchestrator.subjects.installation.in_force import fetch_config, read_file_in_force
 from orchestrator.text.output_sections import OutputSections
 from states.model.copy_age import last_primary_nodes
 from states.model.facts import ClusterFacts

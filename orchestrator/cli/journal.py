@@ -17,8 +17,7 @@ from orchestrator.cli.moments import FORMS, MomentOption
 from orchestrator.config import Config
 from orchestrator.node.redacting_transport import SecretRedactor
 from orchestrator.render import print_journal
-from orchestrator.run import journal_places
-from orchestrator.run.journal import Record, all_records, records_newest_first, unfinished_steps
+from orchestrator.run.journal import STATE, Record, all_records, find_journals, records_newest_first, unfinished_steps
 from orchestrator.text.redact import redact_secrets_in_json
 
 
@@ -46,7 +45,7 @@ def journal(obj: dict[str, Path | None], as_json: bool, last: int | None, since:
 
 def journals_on_this_machine(config: Config) -> list[Path]:
     """The user's journal, and those of supervisors. A warning names each one that this user may not read."""
-    found, closed = journal_places.find_journals(journal_path(config), config.cluster.name, journal_places.STATE)
+    found, closed = find_journals(journal_path(config), config.cluster.name, STATE)
     for path in closed:
         click.echo(f"warning: only root and the supervisor may read {path}. To include it, use sudo.", err=True)
     return found

@@ -8,8 +8,7 @@ import click
 from attrs import NOTHING
 
 from orchestrator import __version__
-from orchestrator.config.key_descriptions import describe_section
-from orchestrator.config.section_introspection import section_classes_by_heading
+from orchestrator.config.section_introspection import describe_section, section_classes_by_heading
 from orchestrator.documentation_search import LINK
 from orchestrator.text.write_toml import toml_value
 

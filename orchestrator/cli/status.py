@@ -23,7 +23,7 @@ from orchestrator.advice_output import (
 from orchestrator.cli.common import complete_config_from_nodes, journal_path, read_config
 from orchestrator.cli.impatient_look import ImpatientLook
 from orchestrator.cli.passing_lines import run_with_passing_lines
-from orchestrator.cli.plugin_command import PluginCommand
+from orchestrator.cli.status_plugin import PluginCommand
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.config.folder import is_folder
@@ -33,7 +33,7 @@ from orchestrator.node.records import drill_to_json
 from orchestrator.probes.all_probes import gaps_among
 from orchestrator.probes.health import cluster_health, status_exit_code
 from orchestrator.render.addresses import addresses_to_json
-from orchestrator.subjects.verify.results import VerifyResultReader
+from orchestrator.subjects.verify.records import VerifyResultReader
 from states.diagnosis import Cause
 from states.health.assessment import Assessment
 from states.health.last_tests import last_successes

@@ -29,7 +29,7 @@ def _implied_units(config: Config, service: str) -> Iterator[str]:
     `distributions.UNITS`."""
     if service == config.samba_service:
         yield "samba"
-        yield from (("winbind",) if config.domain.realm else ())  # subjects/domain/winbind.py says why it is the second
+        yield from (("winbind",) if config.domain.realm else ())  # subjects/domain/layers.py says why it is the second
     if service == config.nfs_service:
         yield "nfs"  # last, because its grace period begins with its start
 

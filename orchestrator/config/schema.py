@@ -12,9 +12,14 @@ from typing import Any
 
 from attrs import NOTHING, AttrsInstance, fields, has
 
-from orchestrator.config.key_descriptions import KeyDescription, describe_section
 from orchestrator.config.secret_sources import NAME_PATTERNS, SECRET_FILE_SOURCES, holds_secret, names_secret_file
-from orchestrator.config.section_introspection import named_section_class, section_key_types, time_unit_of_key
+from orchestrator.config.section_introspection import (
+    KeyDescription,
+    describe_section,
+    named_section_class,
+    section_key_types,
+    time_unit_of_key,
+)
 from orchestrator.config.sections import Config, VolumeSection
 from orchestrator.documentation_search import LINK
 from orchestrator.text.durations import DURATION

@@ -57,8 +57,7 @@ from states.model.running_config import ServiceRecord
 from states.model.sizes import WantedSizes
 from states.model.state_enums import Direction
 from states.subjects.fencing.agents import AGENTS
-from states.subjects.fencing.arbiter import Arbiter
-from states.subjects.fencing.by_hand import BY_HAND, NO_ARBITER
+from states.subjects.fencing.arbiter import BY_HAND, NO_ARBITER, Arbiter
 from states.subjects.quorum.arbiter import QUORUM
 from states.subjects.witness.arbiter import WITNESS
 

@@ -12,8 +12,8 @@ from attrs import define, field, frozen
 from orchestrator.config.decode_and_normalize import join_multiline_inline_tables, normalize_quotes_and_spaces
 from orchestrator.config.errors import ConfigMistake
 from orchestrator.config.key_locations import MOST_PARTS, line_of_overlong_key, strip_comment
-from orchestrator.config.mask_secrets import line_with_secrets_masked
 from orchestrator.config.section_introspection import BOOLEANS, possible_types_of_key, section_classes_by_heading
+from orchestrator.config.without_secrets import line_with_secrets_masked
 
 MAX_CORRECTED_CHARACTERS, MOST_COLUMNS = 1 << 18, 4096
 """Characters of a text, and of one line. In a longer one, only the first mistake is explained."""

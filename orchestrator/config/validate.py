@@ -8,11 +8,9 @@ from collections.abc import Iterator
 
 from orchestrator.config.drbd_value_limits import resource_value_problems
 from orchestrator.config.fence import fence_problems
-from orchestrator.config.own_files import own_files_problems
-from orchestrator.config.sections import Config, ResourceSection
+from orchestrator.config.sections import DLM_CONF, Config, ResourceSection
 from orchestrator.config.stack_sections import NO_STORAGE
 from orchestrator.config.supervise import dns_client_address_problems, supervise_problems
-from orchestrator.config.three_copies import three_copies_problems
 from orchestrator.config.validate_exports import export_problems
 from orchestrator.config.validate_on_nodes import on_nodes_problems
 from orchestrator.config.validate_services import service_problems
@@ -20,6 +18,76 @@ from orchestrator.config.validate_stack import nfs_problems, rhcs_problems, stac
 from orchestrator.config.validate_versions import versions_problems
 from orchestrator.config.validate_volumes import volume_problems
 from states.model.profiles import NO_STACK, STACKS
+
+MOST_COPIES = 3
+UNSUPPORTED = "is not supported with three nodes with storage"
+
+
+def three_copies_problems(config: Config) -> Iterator[str]:
+    """Every mistake as `key: what was expected`."""
+    nodes, as_found = (
+        len(config.storage_nodes),
+        not config.filesystem and len(config.resources_without_disk_keys) == len(config.resource) > 0,
+    )
+    if as_found and nodes >= 2:
+        return  # the nodes' own definitions count, and of more than two copies nothing is changed
+    if not 2 <= nodes <= MOST_COPIES:
+        yield (
+            f"node: two nodes with storage were expected, or three with DRBD 9, found {nodes}. For a node that only "
+            "votes, write storage = false"
+        )
+        return
+    if nodes < MOST_COPIES:
+        return
+    for kind, sections in (("filesystem", config.filesystem), ("service", config.service)):
+        yield from (f"{kind}.{name}: {UNSUPPORTED}. Write storage = false for one of them" for name in sections)
+    yield from (
+        f"node.{name}.storage: three nodes with storage need no further vote. Remove this node"
+        for name in config.quorum_only_nodes
+    )
+    for name, section in config.resource.items():
+        yield from (f"resource.{name}.{text}" for text in _unsupported_resource_keys(name, section, config))
+
+
+def _unsupported_resource_keys(name: str, section: ResourceSection, config: Config) -> Iterator[str]:
+    if name in config.resources_without_disk_keys:
+        yield "disk: the disk of each node was expected. Without it, no other resource may have one here"
+    if section.primaries == 2:
+        yield "primaries: with three nodes with storage, 1 or 0 was expected. Write primaries = 1"
+    if section.protocol != "C":
+        yield f'protocol: with three nodes with storage, "C" was expected, found {section.protocol!r}'
+    if section.volume:
+        yield f"volume: a further volume {UNSUPPORTED}"
+    if section.data_on:
+        yield f"data_on: a disk that has data {UNSUPPORTED}"
+    if section.skip_initial_sync:
+        yield f"skip_initial_sync: true {UNSUPPORTED}"
+    if section.accept_auto_discard:
+        yield f"accept_auto_discard: true {UNSUPPORTED}"
+
+
+OWNABLE_FILES = (
+    "/etc/corosync/corosync.conf",
+    DLM_CONF,
+    "/etc/lvm/lvmlocal.conf",
+    "/etc/ctdb/ctdb.conf",
+    "/etc/ctdb/nodes",
+)
+"""Beside these, Samba's `smb_conf` can be named."""
+
+
+def own_files_problems(config: Config) -> Iterator[str]:
+    """Every mistake as `key: what was expected`."""
+    allowed = (*OWNABLE_FILES, config.samba.smb_conf)
+    if config.cluster.own_files and (config.cluster.uses_cman or not config.filesystem):
+        yield 'cluster.own_files: it needs a [filesystem.NAME], and the profile "modern"'
+    if DLM_CONF in config.cluster.own_files and any(node.fence is not None for node in config.node.values()):
+        # two programs that fence, each with its own delay, can switch both nodes off
+        yield f"cluster.own_files: either your {DLM_CONF} fences, or [node.NAME.fence] does. Remove one of them"
+    for path in config.cluster.own_files:
+        if path not in allowed:
+            yield f"cluster.own_files: one of {', '.join(allowed)} was expected, found {path!r}"
+
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*")
 KEYWORDS = """

@@ -6,9 +6,8 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from orchestrator.config.health_check_section import check_section_problems
 from orchestrator.config.sections import Config
-from orchestrator.config.service import FILE_SYSTEMS, ServiceSection, full_systemd_unit_name
+from orchestrator.config.service import FILE_SYSTEMS, ServiceSection, check_section_problems, full_systemd_unit_name
 from orchestrator.config.stack_sections import LVM_NAME
 from orchestrator.config.unfit_characters import mount_path_problems
 from states.model.mount_point import system_folder_problems

@@ -8,7 +8,7 @@ from typing import Annotated
 from attrs import frozen
 
 from orchestrator.text.durations import DAYS, HOURS
-from states.model.when_full import WhenFull
+from states.subjects.versions.room import WhenFull
 
 LIMITS = {
     "every_hours": (0, 168),

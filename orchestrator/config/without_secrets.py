@@ -1,16 +1,22 @@
-"""A configuration in a form that may be given away. It is made from the values, because a comment may hold a password."""
+"""What can be shown of a cluster.toml without its secrets, also while the file cannot be read."""
 
 from __future__ import annotations
 
 import re
+from functools import cache
 from typing import Any
 
-from attrs import fields, has
+from attrs import AttrsInstance, fields, has
 
 from orchestrator.config.errors import ConfigMistake
-from orchestrator.config.section_introspection import section_key_types
+from orchestrator.config.key_locations import strip_comment
+from orchestrator.config.section_introspection import section_classes_by_heading, section_key_types
 from orchestrator.config.sections import Config
+from orchestrator.text.did_you_mean import closest_names
 from orchestrator.text.redact import HIDDEN
+
+# A configuration in a form that may be given away. It is made from the values, because a comment may hold a password.
+
 
 COMMAND_LIST_KEYS = ("commands", "trials")
 COMMAND_KEYS = ("command", "proxy_command", *COMMAND_LIST_KEYS)
@@ -79,3 +85,59 @@ def _program_alone(line: str) -> str:
     if words and "=" in words[0]:
         return HIDDEN
     return f"{words[0]} {HIDDEN}" if len(words) > 1 else line
+
+
+SECRET_KEY_WORDS = (
+    "password",
+    "passwd",
+    "passphrase",
+    "secret",
+    "shared_secret",
+    "community",
+    "options",
+    "webhook",
+    "apprise",
+    "heartbeat",
+    "fence",
+    "alerts",
+)
+SECRETS = re.compile('pass|secret|webhook|apprise|communit|options|[:"]//')
+MAX_SHOWN_CHARACTERS = 100
+"""Characters of a line."""
+
+
+@cache
+def non_secret_keys() -> frozenset[str]:
+    """Keys whose values may be shown."""
+    kinds: list[type[AttrsInstance]] = list(section_classes_by_heading().values())
+    hidden = {one.name for kind in kinds for one in fields(kind) if not one.repr}
+    return frozenset({one.name for kind in kinds for one in fields(kind)} - hidden)
+
+
+def may_be_secret_key(key: str) -> bool:
+    """True for a key whose value may be a secret, also if it is misspelt."""
+    last = re.sub(r"[\s-]", "_", key.rpartition(".")[2].strip("\"' ").lower())
+    meant = closest_names(last, (*non_secret_keys(), *SECRET_KEY_WORDS))
+    return not meant or any(one in SECRET_KEY_WORDS for one in meant)
+
+
+def line_with_secrets_masked(line: str, before: list[str]) -> str:
+    """A line for people. Only values of known keys are shown; "" if there is no key. `before`: the lines above it."""
+    line = strip_comment(line)
+    sign = re.search(r"[=:]", line)
+    if sign is not None and line.startswith("://", sign.start()):  # a URL in a list: `mailto` is no misspelt `mail_to`
+        return ""
+    heading = next((one for one in reversed(before) if one.lstrip().startswith("[")), "")
+    if line.startswith("[") and sign is None:
+        return "" if SECRETS.search(line.lower()) else line[:MAX_SHOWN_CHARACTERS]
+    if sign is None:
+        return (
+            line[:MAX_SHOWN_CHARACTERS]
+            if line and not may_be_secret_key(line.split()[0]) and "options" not in heading
+            else ""
+        )
+    key = line[: sign.start()].strip()
+    if "options" in heading or may_be_secret_key(key) or SECRETS.search(line.lower(), sign.end()):
+        name = re.match(r"[\w.-]{1,50}(?=$|\s)", key)
+        return f"{name[0]} = {HIDDEN}" if name else ""
+    return line[:MAX_SHOWN_CHARACTERS]

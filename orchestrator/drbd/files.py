@@ -7,7 +7,7 @@ from operator import attrgetter
 from orchestrator.config import Config, ResourceSection, drbd_net_settings
 from orchestrator.config.resource_on_node import VolumePlacement
 from orchestrator.config.sections import service_of_resource
-from orchestrator.drbd.definitions.tuning import TUNING_KEYS
+from orchestrator.drbd.definitions.compare_with_kernel import TUNING_KEYS
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE, brace_block, join_nonempty_lines
 from states.model.facts import DrbdGeneration
 

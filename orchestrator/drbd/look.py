@@ -11,7 +11,7 @@ from attrs import frozen
 
 from orchestrator.config.resource_on_node import VolumePlacement, volumes_with_drbdadm_names
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
-from orchestrator.drbd.connection_log import parse_connection_log
+from orchestrator.drbd.connection_log import last_disconnect_reason, parse_connection_log
 from orchestrator.drbd.definitions.compare_with_config import (
     DefinitionComparison,
     DefinitionTexts,
@@ -20,7 +20,6 @@ from orchestrator.drbd.definitions.compare_with_config import (
 )
 from orchestrator.drbd.definitions.compare_with_kernel import compare_running_settings
 from orchestrator.drbd.definitions.connection_settings import parse_no_quorum_policy, parse_running_net_settings
-from orchestrator.drbd.device_growth import device_growth_from_log
 from orchestrator.drbd.events2 import (
     apply_drbd_event,
     as_unconfigured,
@@ -28,11 +27,9 @@ from orchestrator.drbd.events2 import (
     parse_events2_line,
     parse_events2_snapshot,
 )
-from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.drbd.lost_bitmap import kib_lost_from_bitmap
-from orchestrator.drbd.proc_drbd import parse_proc_drbd
-from orchestrator.drbd.room import parse_room
-from orchestrator.drbd.stalled_resync import is_resync_stalled, parse_resync_rate
+from orchestrator.drbd.proc_drbd import is_resync_stalled, parse_proc_drbd, parse_resync_rate
+from orchestrator.drbd.room import device_growth_from_log, parse_room
 from orchestrator.subjects.firewall.parse import FirewallPortState, ProtocolAndPort, firewall_state_of_ports
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts

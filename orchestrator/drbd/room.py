@@ -7,6 +7,7 @@ import shlex
 
 from orchestrator.config import Config
 from orchestrator.config.sections import service_of_resource
+from states.model.running_config import DeviceGrowth
 from states.model.sizes import Room, ThinPool
 
 
@@ -60,3 +61,24 @@ def parse_room(text: str, shown: str, minor: int) -> Room:
         number(r"mounted \S+"),
         ThinPool(f"{below[1]}/{below[4]}", pool_kib, int(below[3]) // 1024) if below and below[4] else None,
     )
+
+
+# Reads from the kernel's log by how much a DRBD device has grown. Pure. The script on the node is `look_growth.sh`.
+
+
+CAPACITY = re.compile(r"drbd_bm_resize called with capacity == (\d+)")
+
+
+def device_growth_from_log(log: str, minor: int) -> DeviceGrowth | None:
+    """The growth that is the last thing to have marked blocks of this device; None if there is none."""
+    sectors, found = 0, None
+    for line in (line for line in log.splitlines() if f" drbd{minor}: " in line):
+        if (capacity := CAPACITY.search(line)) is not None:
+            before, sectors = sectors, int(capacity[1])
+            if before and sectors > before:
+                found = DeviceGrowth((sectors - before) // 2)
+        elif "No resync, but" in line:
+            found = found and DeviceGrowth(found.kib, uncopied=True)
+        elif "attached to UUIDs" in line or "Resync done" in line or "Online verify" in line:
+            found = None
+    return found

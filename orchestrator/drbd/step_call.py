@@ -9,7 +9,7 @@ from attrs import frozen
 
 from orchestrator.config import Config
 from orchestrator.config.resource_on_node import volumes_with_drbdadm_names
-from orchestrator.layers.step_context import StepContext
+from orchestrator.layers.layer_driver_types import StepContext
 from states.model.facts import NodeFacts
 from states.model.goal import Step
 from states.model.resource_on_node import ResourceOnNode

@@ -12,13 +12,79 @@ from functools import cached_property
 from attrs import field, frozen
 
 from orchestrator.config import Config
-from orchestrator.layers.expected_volume_and_service import ExpectedService, ExpectedVolume
 from orchestrator.layers.node_file import NodeFile
-from orchestrator.layers.step_context import StepContext
 from orchestrator.text.output_sections import OutputSections
-from states.model.facts import LayerFact
+from states.model.facts import ClusterFacts, LayerFact
 from states.model.goal import Step
 from states.model.step_definition import StepKind
+
+
+@frozen
+class DrbdDisk:
+    """A volume of a resource on one node. `name`: as `also_on` spells it."""
+
+    name: str
+    minor: int
+    disk: str
+
+
+@frozen
+class ExpectedVolume:
+    """A file system as it is to be: GFS2's table is `cluster:name`, the device below everything is `/dev/drbdMINOR`.
+
+    `size`: of its volume in bytes, 0 where cluster.toml does not say it. `further`: the other disks that its group has
+    to have. `possible`: every DRBD device of cluster.toml, onto which somebody may have extended it.
+    """
+
+    name: str
+    vg: str
+    lv: str
+    mount: str
+    minor: int
+    disk: str
+    table: str
+    size: int = 0
+    further: tuple[DrbdDisk, ...] = ()
+    possible: tuple[DrbdDisk, ...] = ()
+
+
+@frozen
+class ExpectedService:
+    """A service as it is to be on one node. `address`: without its prefix. `units`: as systemd's files are called.
+    `group`: the volume group on DRBD's device; `volume`: the device of the volume that is mounted. `writes`: it is not
+    to be mounted read-only."""
+
+    name: str
+    minor: int
+    disk: str
+    mount: str
+    address: str
+    interface: str
+    units: tuple[str, ...]
+    group: str = ""
+    volume: str = ""
+    writes: bool = True
+    node: str = ""
+    address_first: bool = False
+    options_for_shares: tuple[str, ...] = ()
+    is_sync_unwanted: bool = False
+    has_shares: bool = False
+
+    @property
+    def device_to_mount(self) -> str:
+        """What is mounted."""
+        return self.volume or f"/dev/drbd{self.minor}"
+
+
+@frozen
+class StepContext:
+    """What a step needs to know to be written down for a node."""
+
+    config: Config
+    facts: ClusterFacts
+    firewall: str  # the node's firewall as last looked at
+    authkey: str = field(default="", repr=False)  # the cluster's key as some node has it, base64; "" where none does
+
 
 Call = tuple[str, ...]
 """A function of the scripts on a node, with its arguments."""

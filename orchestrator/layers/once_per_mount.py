@@ -11,7 +11,7 @@ from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerDri
 from orchestrator.layers.state_reader_helpers import DOWN, UNKNOWN, UP
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 
 MakeCall = Callable[[Config, str, str], Call]
 """Gets the node, and the service, which is "" with GFS2."""

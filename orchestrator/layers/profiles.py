@@ -8,13 +8,12 @@ from importlib import import_module
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.layers.layer_driver_types import ExpectedStack, LayerStep, Profile, Subject
+from orchestrator.layers.layer_driver_types import ExpectedStack, LayerStep, Profile, StepContext, Subject
 from orchestrator.layers.node_file import files_as_shell_arguments
-from orchestrator.layers.step_context import StepContext
 from orchestrator.subjects.cluster.layers import CLUSTER
 from orchestrator.subjects.cluster.parse import uptime_when_locks_hung
 from orchestrator.subjects.ctdb.layers import CTDB
-from orchestrator.subjects.domain.winbind import WINBIND
+from orchestrator.subjects.domain.layers import WINBIND
 from orchestrator.subjects.fencing.files import FENCE_FOLDER
 from orchestrator.subjects.fencing.layers import FENCING
 from orchestrator.subjects.gfs2.layers import GFS2
@@ -29,7 +28,7 @@ from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact
 from states.model.goal import Step
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.profiles import FILE_SERVER_ROWS, PROFILES
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action

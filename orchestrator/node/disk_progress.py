@@ -9,10 +9,9 @@ import anyio
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.node_call import call_node
 from orchestrator.remote_command import Command
-from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from orchestrator.transport import CommandExited, Outcome, OutcomeUnknown, Transport, TransportFailure
 from states.model.goal import Step
 from states.model.profiles import layer_spec_by_name

@@ -22,13 +22,12 @@ from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import read_stack_layer_facts
 from orchestrator.node.job_record import parse_jobs
 from orchestrator.node.other_managers import ConfiguredResource, find_other_cluster_managers
-from orchestrator.node.records import parse_node_records
-from orchestrator.node.supervisor_lock import parse_supervisor_lock
+from orchestrator.node.records import parse_node_records, parse_supervisor_lock
 from orchestrator.subjects.fencing import all_arbiters
 from orchestrator.subjects.fencing.parse import parse_fencing_records, parse_last_fence
 from orchestrator.subjects.firewall.layers import FIREWALL
 from orchestrator.subjects.installation.parse import ExpectedInstallation, installation_facts
-from orchestrator.subjects.samba.parse import count_smb_sessions
+from orchestrator.subjects.samba.layers import count_smb_sessions
 from orchestrator.subjects.service.parse import programs_for_missing_units
 from orchestrator.subjects.setup.parse import missing_programs
 from orchestrator.text.output_sections import OutputSections, parse_seconds

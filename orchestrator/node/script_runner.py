@@ -16,13 +16,13 @@ from attrs import field, frozen
 
 from orchestrator.config import Config
 from orchestrator.config.sections import service_records_from_config
-from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.look import ExpectedResource, refresh_resync_counters
 from orchestrator.drbd.room import mixed_devices_variable, sized_devices_variable
 from orchestrator.drbd.step_call import OutgoingStep
+from orchestrator.drbd.steps import external_metadata_variable, tie_breaker_shell_variables
 from orchestrator.errors import StepFailedError
-from orchestrator.layers.layer_driver_types import ExpectedStack
+from orchestrator.layers.layer_driver_types import ExpectedStack, StepContext
 from orchestrator.layers.profiles import (
     MODERN_PROFILE,
     SERVICE_PROFILE,
@@ -31,9 +31,7 @@ from orchestrator.layers.profiles import (
     profile_of,
     stack_probe_shell_text,
 )
-from orchestrator.layers.step_context import StepContext
-from orchestrator.node import boot_facts_parser as boot_probe
-from orchestrator.node import look
+from orchestrator.node import boot_facts_parser, look
 from orchestrator.node.client_access import client_endpoints, mounts_served_by_samba
 from orchestrator.node.disk_progress import devices_of_resource, devices_of_step, run_while_disks_work
 from orchestrator.node.lease import (
@@ -48,12 +46,11 @@ from orchestrator.node.lease import (
 )
 from orchestrator.node.steps import CALLS, step_shell_command, step_timeout_seconds, store_upload_command
 from orchestrator.node.steps import SCRIPT as ACT_SCRIPT
-from orchestrator.node.strip_comments import shorten_script, strip_shell_comments
 from orchestrator.node_call import call_node, script_output
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.subjects.installation.parse import ExpectedInstallation
 from orchestrator.text.output_sections import OutputSections
-from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts, shorten_script, strip_shell_comments
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import (
     CommandExited,
@@ -221,8 +218,8 @@ class NodeScriptRunner:
         above += sized_devices_variable(self.config, node) + mixed_devices_variable(self.config, node)
         above += "on_nodes=yes; " if self.config.supervise.on_nodes else ""
         above += "wants_9=yes; " if self.config.cluster.wants_drbd_9 else ""
-        tie_breaker = drbd.tie_breaker_shell_variables(self.config, node)
-        return f"{above}{peer_id}{tie_breaker}{drbd.external_metadata_variable(self.config, node)}{shlex.join(words)}"
+        tie_breaker = tie_breaker_shell_variables(self.config, node)
+        return f"{above}{peer_id}{tie_breaker}{external_metadata_variable(self.config, node)}{shlex.join(words)}"
 
     async def look_at_node(self, node: str, zeros: bool = False) -> NodeReply:
         """Look, and change nothing. `zeros`: for a forecast, expect that a disk with blank samples is all zeros. Only a
@@ -247,7 +244,12 @@ class NodeScriptRunner:
         )
         disks = [word for label, place in volumes for word in (label, str(place.minor), place.disk)]
         scripts = dict.fromkeys(
-            (look.SCRIPT, *MODERN_PROFILE.look_scripts, boot_probe.SCRIPT, *_probe_and_action_scripts(self.config)[0])
+            (
+                look.SCRIPT,
+                *MODERN_PROFILE.look_scripts,
+                boot_facts_parser.SCRIPT,
+                *_probe_and_action_scripts(self.config)[0],
+            )
         )
         samba = self.config.samba if self.config.share else None
         clustered = samba.smb_conf if samba is not None and samba.clustering == "ctdb" else ""
@@ -264,7 +266,7 @@ class NodeScriptRunner:
         )
         script = "\n".join((*scripts, "which_generation", *calls))
         text = await script_output(self.transport, node, script, limit=BOOT_LOOK_TIMEOUT_SECONDS)
-        return boot_probe.parse_boot_facts(node, text, self._clock(), tuple(client_endpoints(self.config, node)))
+        return boot_facts_parser.parse_boot_facts(node, text, self._clock(), tuple(client_endpoints(self.config, node)))
 
     async def fetch_resync_counters(self, facts: NodeFacts) -> NodeFacts:
         """Fetch only the counters of a resync that is watched. That needs no fork on an 8.x node. If the node does not
@@ -328,9 +330,7 @@ class NodeScriptRunner:
     ) -> NodeReply:
         """Carry out steps (each with its op-id) in order, renewing the lease first, then look. `look`: how, if not in
         the same shell."""
-        places = drbd.tie_breaker_shell_variables(self.config, node) + drbd.external_metadata_variable(
-            self.config, node
-        )
+        places = tie_breaker_shell_variables(self.config, node) + external_metadata_variable(self.config, node)
         calls = [CALLS[step.kind] for step, _ in steps]
         dropped = not self.config.service and any(call.stops_service for call in calls)
         more = (*SERVICE_PROFILE.look_scripts, *SERVICE_PROFILE.act_scripts) if dropped else ()

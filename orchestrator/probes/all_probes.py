@@ -24,7 +24,7 @@ from orchestrator.subjects.preparation.look import read_package_plan, read_prepa
 from orchestrator.subjects.symptoms.read import find_symptoms
 from orchestrator.subjects.users.node_calls import AccountNodes
 from orchestrator.subjects.users.spread import can_read_mounts, compare_accounts, reachable_storage_nodes
-from orchestrator.subjects.verify.wanted_schedule import verify_schedule_of
+from orchestrator.subjects.verify.scheduler import verify_schedule_of
 from states.health.next_kernel import NEXT_KERNEL, leaking_kernel_finding, next_kernel_finding
 from states.health.unserved import SHARE_REFUSES
 from states.machines.resource import worst_pair
@@ -43,9 +43,8 @@ from states.subjects.users.problems import (
     ACCOUNTS_WENT_BACK,
     account_problems,
 )
-from states.subjects.verify.record import VerifyRecord
+from states.subjects.verify.record import VERIFY_OVERDUE, VerifyRecord, verify_overdue_alarm
 from states.subjects.verify.rules import BLOCKS_DIFFER, blocks_differ_alarm
-from states.subjects.verify.schedule import VERIFY_OVERDUE, verify_overdue_alarm
 from states.watch.resync_limit import RESYNC_SLOW
 
 

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.layers.mount_point_files import parse_mount_point_files
+from orchestrator.layers.state_reader_helpers import parse_mount_point_files
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each, printed_by, run_program

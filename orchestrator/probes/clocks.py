@@ -6,8 +6,7 @@ from attrs import evolve
 
 from orchestrator.node.clocks import ClockReader
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
-from states.health.clock_findings import time_sync_findings
-from states.health.clocks import CLOCK_WRONG, DATED_CODES, SUBJECT, clock_problem
+from states.health.clocks import CLOCK_WRONG, DATED_CODES, SUBJECT, clock_problem, time_sync_findings
 
 
 async def _ask_clocks(question: Question) -> Answer:

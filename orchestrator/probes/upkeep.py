@@ -2,20 +2,91 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from functools import partial
 from itertools import chain
 
 from orchestrator.config import Config
-from orchestrator.node.fence_handler_limits import fetch_fence_handler_limits
+from orchestrator.drbd.definitions.parse_dump import DefinedResource, parse_definitions
+from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import ask_each
-from orchestrator.probes.drbd_settings import drbd_setting_findings
+from orchestrator.node_call import ask_each, call_node, script_output
 from orchestrator.subjects.snapshots.view import find_abandoned_snapshots
-from states.health.fence_handler_limits import fence_handler_findings
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.transport import CommandExited
+from states.health.fence_handler_limits import KERNEL_DOMAIN, FenceHandlerLimits, fence_handler_findings
+from states.health.risky_settings import ResourceSettings, missing_handler_finding, risky_setting_findings
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, advise_decision, orchestrate_command
+
+DUMP = f"{look.SCRIPT}\nwhich_generation\n[ $old = yes ] || $adm --dry-run dump 2>/dev/null"
+"""A dry run also works on a node that lacks its address. The drbdadm of 8.3 is not asked, as in a look."""
+
+
+def settings_of(defined: DefinedResource, primaries: int) -> ResourceSettings:
+    """Return the options by the names that DRBD 8.4 and 9 have for them."""
+    values = {"fence-peer" if name == "outdate-peer" else name: value for (_, name), value in defined.options.items()}
+    values |= {name.removeprefix("no-"): "no" for name in values if name.startswith("no-")}
+    return ResourceSettings(values, len(defined.hosts), primaries)
+
+
+async def drbd_setting_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
+    """Find settings that can lose data, and handlers that are missing. A configuration that cannot be read has the
+    finding of the look."""
+    config, transport = remote.config, remote.transport
+    nodes = (name for name in config.storage_nodes if facts.node(name).reachable)
+    dumps = await ask_each(nodes, lambda node: script_output(transport, node, DUMP))
+    found: list[Problem] = []
+    for name, section in config.resource.items():
+        by_node = {
+            node: settings_of(one, section.primaries)
+            for node, dump in dumps.items()
+            for one in parse_definitions(dump)
+            if one.name == name
+        }
+        told = {"disk-flushes": not section.disk_flushes, "md-flushes": not section.md_flushes}  # by `flush_findings`
+        found += (one for one in risky_setting_findings(name, by_node) if not told.get(one.cause))
+        for node, settings in by_node.items():
+            program = re.match(r"/[^\s;]+", settings.values.get("fence-peer", ""))
+            if program and program[0] != FENCE_PATH and settings.is_set("fencing", "dont-care"):  # ours is a layer
+                tested = await call_node(transport, node, "", ("test", "-x", program[0]))
+                if isinstance(tested, CommandExited) and tested.code == 1:
+                    found.append(missing_handler_finding(name, node, program[0]))
+    return found
+
+
+# Finds what limits DRBD's fence handler on a node. The script there is `look_fence_handler.sh`.
+
+
+SCRIPT = read_scripts("node/look_fence_handler.sh")
+
+
+async def fetch_fence_handler_limits(remote: NodeScriptRunner, node: str) -> FenceHandlerLimits:
+    """The node is asked only if a resource has a handler."""
+    config = remote.config
+    if all(config.wanted_resource_state(name).fencing == "dont-care" for name in config.resource):
+        return FenceHandlerLimits(node)
+    script = f"{look.SCRIPT}\n{SCRIPT}\nlook_fence_handler ''"
+    return parse_fence_handler_limits(node, await script_output(remote.transport, node, script, limit=60.0))
+
+
+def parse_fence_handler_limits(node: str, text: str) -> FenceHandlerLimits:
+    """From the output of the script."""
+    sections = OutputSections.parse(text)
+    limits = re.findall(r"(?m)^\s*0*([1-9][0-9]{0,8})\s*;(.*)$", sections.get("limits") or "")
+    domain = ""
+    if (context := sections.get("context")) is not None:
+        found = re.search(r":(\w+_t)\b", context)
+        domain = found[1] if found else KERNEL_DOMAIN
+    permissive = f"permissive_{domain}" in (sections.get("modules") or "").split()
+    return FenceHandlerLimits(
+        node, sections.whole, tuple((file, int(seconds)) for seconds, file in limits), "" if permissive else domain
+    )
+
 
 SNAPSHOT_LEFT = ProblemKind("snapshot-left", Severity.WARNING)
 NO_FLUSHES = ProblemKind("no-flushes", Severity.NOTICE)

@@ -30,8 +30,7 @@ from states.diagnosis.formatting import describe_awaited_event
 from states.health.alarms import is_lowest_faulty_layer
 from states.health.assessment import Assessment
 from states.health.data_safety import CopiesState
-from states.health.interrupted_restore import RESTORE_INTERRUPTED
-from states.health.last_tests import failed_drill_problems
+from states.health.last_tests import RESTORE_INTERRUPTED, failed_drill_problems
 from states.health.problem_kinds import KINDS_OF_STATES, UNGUARDED
 from states.health.room import FileSystemRoom, file_system_rooms
 from states.health.self_repair import self_repair_seen
@@ -64,7 +63,7 @@ from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.supervisor_limits import TAKEN_DOWN, refuse_node_in_maintenance
 from states.subjects.drift.problems import STANDING_KINDS, drift_problems, why_takeover_is_disabled
 from states.subjects.drill.last import last_drill
-from states.subjects.fencing.by_hand import BY_HAND, NO_ARBITER
+from states.subjects.fencing.arbiter import BY_HAND, NO_ARBITER
 from states.subjects.installation.leadership import supervisor_status_of_nodes
 from states.subjects.quorum.messages import describe_tie_breaker_links, quorum_warnings
 from states.subjects.rehearsal.problems import rehearsal_problems

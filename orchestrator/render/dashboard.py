@@ -27,7 +27,7 @@ from states.model.resync_estimate import format_time_left
 from states.model.size_format import format_size
 from states.model.state_enums import Layer
 from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 from states.watch.state_colours import HARMLESS_CAUSES, connection_state_label
 
 RESYNC_BAR_COLUMNS = 20

@@ -17,9 +17,9 @@ from states.model.goal import Step
 from states.model.layer_names import plain_label
 from states.model.state_enums import Layer, Recovery, Resource
 from states.planning.plan import describe_step
-from states.planning.stages import stage_of
+from states.planning.plan_summary import stage_of
 from states.watch.cluster_snapshot import StateTransition
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 
 LINE_SECONDS = 600.0
 """A file gets a line of progress at least this often."""

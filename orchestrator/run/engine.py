@@ -20,7 +20,7 @@ from anyio.streams.memory import MemoryObjectReceiveStream
 from attrs import define, field
 
 from orchestrator.errors import LeaseYieldedError, OrchestrateError, RefusedError
-from orchestrator.layers.step_context import StepContext
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.node.follow.event_streams import DrbdEventReceived, DrbdEventStreams
 from orchestrator.node.lease import LEASE_TTL_SECONDS, is_holder_dead
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
@@ -32,11 +32,12 @@ from orchestrator.run.engine_messages import (
     StepResultsReturned,
     StepsEnded,
     VictimChangesSaved,
+    nodes_to_poll_for_counters,
+    seconds_until_next_poll,
 )
 from orchestrator.run.fact_store import FactStore
 from orchestrator.run.journal import Journal, Record
 from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS, LeaseHolder, LookMadeAhead
-from orchestrator.run.poll_interval import nodes_to_poll_for_counters, seconds_until_next_poll
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.slow_nodes import SlowNodes
 from orchestrator.run.state_change_tracker import MoveTracker
@@ -73,7 +74,7 @@ from states.planning.node_record_steps import pending_record_steps
 from states.rules.jobs import change_of_goal, without_job
 from states.subjects.splitbrain.steps import SAVE
 from states.subjects.symptoms.failed_step import StepFailed
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 
 UNSYNCED_RECORD_KINDS = frozenset({"looked", "awaits", "came", "moved", "known"})
 """Kinds of records that no decision depends on. They need not wait for the disk."""

@@ -13,7 +13,7 @@ from attrs import define, field
 
 from orchestrator.node.follow.event_streams import DrbdEventReceived
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
-from orchestrator.run.poll_interval import has_no_event_stream
+from orchestrator.run.engine_messages import has_no_event_stream
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.per_volume_facts import map_volumes

@@ -20,7 +20,7 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import StepExecutor
-from orchestrator.subjects.history.on_nodes import NodeHistoryError, append_history_on_node
+from orchestrator.subjects.history.file import NodeHistoryError, append_history_on_node
 from orchestrator.tasks import background_tasks
 from states.model.facts import ClusterFacts
 from states.model.goal import Step

@@ -9,11 +9,10 @@ from attrs import evolve
 from orchestrator.errors import LeaseHeldError, failure
 from orchestrator.node.job_record import SUFFIX, describe_job, job_to_record, parse_jobs
 from orchestrator.node.lease import is_holder_dead
-from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.node_call import ask_each, call_node, complaint_of, script_output
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.output_sections import OutputSections, parse_seconds
-from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from orchestrator.transport import CommandExited, Outcome, Transport
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.job import Job

@@ -394,3 +394,27 @@ class Journal:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         os.close(self._file)
+
+
+STATE = Path("/var/lib/orchestrate")
+
+
+def node_supervisor_journal(cluster: str, state: Path = STATE) -> Path:
+    """The journal of a supervisor that runs on a node."""
+    return state / "supervisor" / cluster / "journal.jsonl"
+
+
+def find_journals(own: Path, cluster: str, state: Path = STATE) -> tuple[list[Path], list[Path]]:
+    """`own` and the supervisors' journals of this cluster on this machine; and those that this user may not read."""
+    found, closed = [own], []
+    for path in (state / cluster / "journal.jsonl", node_supervisor_journal(cluster, state)):
+        try:
+            path.open("rb").close()
+        except (FileNotFoundError, NotADirectoryError):
+            continue
+        except PermissionError:
+            closed.append(path)
+        else:
+            if path.resolve() != own.resolve():
+                found.append(path)
+    return found, closed

@@ -1,13 +1,15 @@
-"""The interface through which a run reports its progress. The command line has the `ProgressListener` that prints
-it."""
+"""What a run reports: its progress, and its result."""
 
 from __future__ import annotations
 
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from states.machines.state_tracker import StateChanged
-from states.model.goal import Step
-from states.watch.resync_progress import ResyncProgress
+from states.model.facts import ClusterFacts
+from states.model.goal import GoalReached, Step
+from states.watch.resync_stall import ResyncProgress
+
+# The interface through which a run reports its progress. The command line has the `ProgressListener` that prints it.
 
 
 class ProgressListener(Protocol):
@@ -46,3 +48,15 @@ class SilentProgressListener:
 
     def show_message(self, text: str) -> None:
         """See ProgressListener."""
+
+
+class RunOutcome(NamedTuple):
+    """What was reached, what is seen then, and how many steps were sent."""
+
+    reached: GoalReached
+    facts: ClusterFacts
+    sent: int
+
+    def after(self, earlier: RunOutcome) -> RunOutcome:
+        """Return this outcome, with the steps of an earlier one counted, too."""
+        return self._replace(sent=earlier.sent + self.sent)

@@ -17,8 +17,8 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.job import JobSite, RunningJob, running_job
 from orchestrator.run.job_records import JOB_SCRIPT
 from orchestrator.run.lease_holder import hold_lease
+from orchestrator.run.progress_listener import RunOutcome
 from orchestrator.run.reboot import reboot_and_wait
-from orchestrator.run.run_outcome import RunOutcome
 from orchestrator.run.stop_node import NodeStopper
 from states.machines.rolling import (
     REBOOT_NODE,

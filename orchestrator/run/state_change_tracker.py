@@ -20,7 +20,7 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Resource, Role
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.subjects.splitbrain.table import current_recovery_stage, recovery_case_for
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 
 COPYING = frozenset({ReplicationState.SYNC_SOURCE, ReplicationState.SYNC_TARGET})
 STALE_PATIENCE_DIVISOR = 5

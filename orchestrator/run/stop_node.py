@@ -10,8 +10,7 @@ from attrs import frozen
 from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move, services_to_move_off
 from orchestrator.errors import OrchestrateError, RefusedError
-from orchestrator.run.progress_listener import ProgressListener
-from orchestrator.run.run_outcome import RunOutcome
+from orchestrator.run.progress_listener import ProgressListener, RunOutcome
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.profiles import NO_STACK

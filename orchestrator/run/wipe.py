@@ -8,7 +8,7 @@ from attrs import evolve, frozen
 
 from orchestrator.config import Config
 from orchestrator.errors import RefusedError, StepFailedError
-from orchestrator.layers.step_context import StepContext
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import hold_lease

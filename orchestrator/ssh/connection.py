@@ -14,8 +14,8 @@ from orchestrator.remote_command import Command, CommandEffect, command_line_wit
 from orchestrator.ssh.connection_settings import Target, Timing
 from orchestrator.ssh.local_processes import LocalProcesses
 from orchestrator.ssh.open_socket import ProxyProcess
+from orchestrator.ssh.reusable_shell import ReusableShellSlot
 from orchestrator.ssh.session import ByteStreamSession, CommandSession, Follower, OutputCollector
-from orchestrator.ssh.shell_reuse import ReusableShellSlot
 from orchestrator.ssh.sudo import SudoWrapper
 from orchestrator.ssh.translate_errors import FAILURES
 from orchestrator.transport import CommandExited, CommandNotSent, Outcome, OutcomeUnknown, TransportFailure

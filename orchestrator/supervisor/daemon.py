@@ -37,18 +37,17 @@ from orchestrator.run.journal import Journal, close_unfinished_steps, last_known
 from orchestrator.subjects.history.recorder import HistoryRecorder
 from orchestrator.subjects.history.standby import StandbyHistory
 from orchestrator.subjects.rehearsal.node_calls import TrialRunner
-from orchestrator.subjects.rehearsal.read_only_disk import cover_read_only_folders
 from orchestrator.subjects.rehearsal.rehearser import Rehearser
+from orchestrator.subjects.rehearsal.system_disk import cover_read_only_folders
 from orchestrator.subjects.verify.scheduler import VerifyScheduler
 from orchestrator.supervisor import systemd_notify
 from orchestrator.supervisor.config_change_alarm import COMPARE_SECONDS, ConfigChangeAlarm
 from orchestrator.supervisor.lead import LeadBeginning, LeadWaiter
 from orchestrator.supervisor.listeners.alerts import alarms_as_last_told, load_standing_alarms
 from orchestrator.supervisor.listeners.create import WrapAlerts, create_listeners
-from orchestrator.supervisor.listeners.leader_alerts import LeaderAlerts
+from orchestrator.supervisor.listeners.leader_alerts import LeaderAlerts, SharedAlertState
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.supervisor.listeners.protocols import SnapshotListener
-from orchestrator.supervisor.listeners.shared_alert_state import SharedAlertState
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.observe.standby import Standby

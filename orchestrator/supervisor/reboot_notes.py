@@ -9,8 +9,8 @@ from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import Transport
 from states.subjects.installation.facts import RebootNote
+from states.watch.alarm_timing import note_changes
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.planned_reboot import note_changes
 
 NOTE = RECORD_PATHS["PEER_REBOOTS_FILE"]
 REPLACE_NOTE = f"""read -r _ boot _ <{NOTE} && [ "$boot" = "$1" ] || exit 0

@@ -15,16 +15,16 @@ from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import LookMadeAhead
 from orchestrator.run.progress_listener import SilentProgressListener
-from states.health.take_over_alarms import lost_node_and_successor
+from states.health.take_over_readiness import lost_node_and_successor
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RefusalKind, RunLedger, Step
 from states.model.state_enums import Role
 from states.planning.repair.limits import repair_step_keys_and_targets
 from states.planning.repair.plan import PlannedRepair
-from states.planning.running_fence import cluster_fences_by_itself, running_fences
-from states.subjects.history.recorded_step import read_step_key
+from states.planning.waiting_advice import cluster_fences_by_itself, running_fences
+from states.subjects.history.records import read_step_key
+from states.watch.alarm_timing import nodes_in_reboot
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.planned_reboot import nodes_in_reboot
 
 RELEASE_TIMEOUT_SECONDS = 0.7
 """Seconds that giving the lease back may take, so that the supervisor can end within one second."""

@@ -24,8 +24,7 @@ from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import is_holder_dead, is_supervisor_holder
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.run.journal import Journal, Record
-from orchestrator.subjects.rehearsal.read_only_disk import cover_read_only_folders
-from orchestrator.subjects.rehearsal.reserve import release_reserve_if_full
+from orchestrator.subjects.rehearsal.system_disk import cover_read_only_folders, release_reserve_if_full
 from orchestrator.supervisor.listeners.protocols import (
     ListenerThatHandsOver,
     ListenerWithAlarms,
@@ -55,13 +54,15 @@ from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.planning.repair.limits import RepairAttempt, RepairHistory
 from states.planning.repair.plan import PlannedRepair, RepairPolicies, SupervisorDecision
 from states.subjects.history.records import Pause
-from states.watch.alarm_timing import AlarmTimer, Moment, soften_for_onlooker
-from states.watch.cluster_health import alarms_of_leader, alarms_of_look
-from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.planned_reboot import (
+from states.watch.alarm_timing import (
+    AlarmTimer,
+    Moment,
     is_explained_by_reboot,
     may_predate_hand_over,
+    soften_for_onlooker,
 )
+from states.watch.cluster_health import alarms_of_leader, alarms_of_look
+from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.supervisor_decision import decide_alarms_and_repair
 
 JOURNAL_NOT_WRITTEN = ProblemKind("journal-not-written", Severity.WARNING, only_leader_knows=True)

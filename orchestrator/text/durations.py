@@ -1,8 +1,9 @@
-"""Reads a length of time as people write it: 30s, 1.5h, 7d."""
+"""Lengths of time as people write them (30s, 1.5h, 7d), and moments as messages write them."""
 
 from __future__ import annotations
 
 import re
+from datetime import UTC, datetime
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -36,3 +37,11 @@ def parse_duration(text: str) -> Fraction | None:
     """Its seconds, without a rounding error. None for any other text."""
     found = DURATION.fullmatch(text)
     return None if found is None else Fraction(found[1]) * UNIT_SECONDS[found[2]]
+
+
+# A time in a problem's words. It is in UTC, because a supervisor and its readers may be in different zones.
+
+
+def format_utc(at: float) -> str:
+    """Format seconds since the epoch, to the minute."""
+    return f"{datetime.fromtimestamp(at, UTC):%Y-%m-%d %H:%M} UTC"

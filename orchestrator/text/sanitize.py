@@ -1,9 +1,9 @@
-"""Text as a node said it, made safe to show and to read: whoever has taken over a node also chooses what its tools
-say."""
+"""Text that a node or a client has chosen, made safe to show."""
 
 from __future__ import annotations
 
 import re
+import unicodedata
 
 CONTROL = re.compile("[\0-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
 """What a terminal obeys, or Python takes for the end of a line."""
@@ -21,3 +21,13 @@ def sanitize_text(text: str) -> str:
 def decode_and_sanitize(data: bytes) -> str:
     """What a tool printed."""
     return sanitize_text(data.decode(errors="replace"))
+
+
+def printable(text: str) -> str:
+    r"""Return the text with an escape for each character that could steer a terminal, such as \n. A byte that is no
+    UTF-8, which Python keeps as a surrogate, is shown as \xfc."""
+    return "".join(one if one.isprintable() or unicodedata.category(one) == "Zs" else _escape(one) for one in text)
+
+
+def _escape(letter: str) -> str:
+    return f"\\x{ord(letter) - 0xDC00:02x}" if "\udc80" <= letter <= "\udcff" else ascii(letter)[1:-1]

@@ -39,11 +39,10 @@ from states.rules.jobs import unfinished_jobs
 from states.subjects.history.incident_words import KIND_WORDS
 from states.subjects.history.incidents import History, IncidentKind
 from states.subjects.history.records import Condition, Served
+from states.watch.alarm_timing import nodes_in_reboot
 from states.watch.cluster_condition import condition_of
-from states.watch.cluster_health import lacks_promised_take_over
+from states.watch.cluster_health import lacks_promised_take_over, outage_outlook
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.outage_outlook import outage_outlook
-from states.watch.planned_reboot import nodes_in_reboot
 from states.watch.state_colours import health_colour_of_state
 
 Document = dict[str, Any]

@@ -33,7 +33,7 @@ from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.copy_age import is_older_generation
 from states.model.facts import ClusterFacts, DrbdGeneration, NodeFacts
 from states.model.generation_identifiers import same_generation
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.quorum import is_primary_without_quorum
 from states.model.resource_on_node import DefinitionFact, ResourceOnNode
 from states.model.state_enums import (

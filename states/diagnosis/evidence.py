@@ -28,8 +28,7 @@ from states.machines.resource_pair import (
 )
 from states.model.connection_settings import AFTER_SPLIT_POLICIES, discarding_policies
 from states.model.facts import DrbdGeneration, NodeFacts
-from states.model.layer_id import layer_id
-from states.model.layer_names import describe_layer
+from states.model.layer_names import describe_layer, layer_id
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.state_enums import ConnectionEnding, ConnectionState, Layer, Role

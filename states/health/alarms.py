@@ -64,10 +64,9 @@ from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestr
 from states.model.resource_on_node import ResourceOnNode
 from states.model.service_checks import PartlyServingLayer, failed_check_advice
 from states.model.state_enums import ConnectionState, DiskState, Layer, Resource, Role
-from states.planning.frozen_io_advice import advice_while_io_frozen
 from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
-from states.planning.running_fence import advice_while_fence_runs
+from states.planning.waiting_advice import advice_while_fence_runs, advice_while_io_frozen
 from states.rules.node_reachability import evidence_node_is_running, how_to_fence_node, task_for_silent_node
 from states.subjects.drift.problems import missing_safeguard_problems
 from states.subjects.splitbrain.assessment import SideSummary, assess_without_victim_plans

@@ -12,8 +12,7 @@ from attrs import Factory, evolve, frozen
 
 from states.health.alarms import cluster_alarms
 from states.health.data_safety import DataSafety, cluster_data_safety
-from states.health.interrupted_restore import interrupted_restore_problems
-from states.health.last_tests import LastTests, failed_drill_problems, last_tests
+from states.health.last_tests import LastTests, failed_drill_problems, interrupted_restore_problems, last_tests
 from states.health.serving_summary import ServingSummary, summarize_serving
 from states.health.take_over_readiness import TakeOverReadiness, take_over_readiness
 from states.health.unfit_disks import unfit_disk_problems

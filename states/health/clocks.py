@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from attrs import frozen
 
 from states.diagnosis.formatting import join_with_and
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import STATUS, advise_repair
-from states.model.span_format import format_span
+from states.model.size_format import format_span
 
 CLOCK_WRONG = ProblemKind("clock-wrong", Severity.WARNING, only_leader_knows=True)
 SUBJECT = "time"
@@ -150,3 +150,18 @@ def next_clock_record(clock: NodeClock, fault: ClockFault | None) -> ClockRecord
         return clock.record if clock.record and not (clock.jump or clock.record.error) else ClockRecord(clock.booted)
     old = clock.record or ClockRecord(clock.booted)
     return old if old.error and not fault.disagree else ClockRecord(old.booted, int(clock.uptime), int(fault.error))
+
+
+NO_TIME_SYNC = ProblemKind("no-time-sync", Severity.NOTICE)
+
+
+def time_sync_findings(clocks: Iterable[NodeClock]) -> Iterator[Problem]:
+    """Yield a note for each node whose clock no time server keeps right."""
+    for node in (one.node for one in clocks if one.is_synchronised is False):
+        yield Problem(
+            NO_TIME_SYNC,
+            node,
+            "no time server keeps its clock right",
+            "`timedatectl` says that the clock is not synchronised",
+            advise_repair(node, f"on {node}, run systemd-timesyncd or chrony, and let it reach a time server"),
+        )

@@ -16,8 +16,7 @@ from states.diagnosis.stuck_refusals import evidence_and_advice_for_state
 from states.health.alarms import slow_node_problem
 from states.health.boot_facts import BootFacts
 from states.health.boot_order import boot_link_findings, boot_order_findings
-from states.health.client_access import client_access_findings
-from states.health.layer_findings import working_layer_findings
+from states.health.layer_findings import client_access_findings, working_layer_findings
 from states.health.problem_kinds import (
     DIVERGED,
     FROZEN,
@@ -54,11 +53,10 @@ from states.model.remedy import (
 )
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskState, Layer, Resource, Role
-from states.planning.frozen_io_advice import advice_while_io_frozen
 from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.plan_summary import describe_plan_purpose
-from states.planning.running_fence import advice_while_fence_runs
+from states.planning.waiting_advice import advice_while_fence_runs, advice_while_io_frozen
 from states.rules.backing_disk_repair import (
     advise_recording_disk_use,
     is_disk_use_unrecorded,
@@ -69,7 +67,7 @@ from states.rules.other_cluster_managers import RULE as OTHER_MANAGER_RULE
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.rule_context_and_violation import advise_install_or_repair, advise_repair_on_node
 from states.subjects.drift.problems import drift_problems
-from states.subjects.fencing.by_hand import BY_HAND, NO_ARBITER
+from states.subjects.fencing.arbiter import BY_HAND, NO_ARBITER
 from states.subjects.splitbrain.rules import describe_unreadable_record
 
 MIXED_VERSIONS = ProblemKind("mixed-versions", Severity.NOTICE)

@@ -1,4 +1,5 @@
-"""When the take-over and the copies were last put to the test, and when routine jobs last succeeded."""
+"""What jobs have left behind: when the take-over and the copies were last tested, and a restore that was
+interrupted."""
 
 from __future__ import annotations
 
@@ -7,8 +8,10 @@ from attrs import frozen
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
+from states.model.job import RESTORING_KINDS
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.rules.jobs import unfinished_jobs
 from states.subjects.drill.last import last_drill
 from states.subjects.verify.record import last_verifies
 
@@ -49,3 +52,14 @@ def last_successes(facts: ClusterFacts) -> dict[str, int]:
     """Return when each job, such as "version", "backup" or "trial-restore", last succeeded, in seconds since the
     epoch."""
     return dict(sorted(one for node in facts.nodes if node.records for one in node.records.successes))
+
+
+RESTORE_INTERRUPTED = ProblemKind("restore-interrupted", Severity.WARNING, has_private_advice=True)
+
+
+def interrupted_restore_problems(facts: ClusterFacts) -> tuple[Problem, ...]:
+    """Return the problem of the oldest restore that was interrupted, if there is one."""
+    for seen in (one for one in unfinished_jobs(facts) if one.job.kind in RESTORING_KINDS and not one.runs):
+        what = f"{seen.job.kind.words} was interrupted, so files may be missing or half written"
+        return (Problem(RESTORE_INTERRUPTED, "restore", what, f"{seen.job.node} was {seen.job.doing}", seen.advice),)
+    return ()

@@ -8,7 +8,7 @@ from attrs import evolve, frozen
 
 from states.health.data_safety import CopiesState, cluster_data_safety
 from states.health.problem_kinds import DIVERGED, KINDS_OF_STATES, SPLIT_BRAIN
-from states.health.take_over_alarms import soften_alarms_during_take_over, take_over_to_promise, wait_for_take_over
+from states.health.take_over_readiness import soften_alarms_during_take_over, take_over_to_promise, wait_for_take_over
 from states.health.what_if import Forecaster
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused
@@ -16,7 +16,7 @@ from states.model.problem import Problem, Severity
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.planning.plan import build_plan
-from states.planning.running_fence import running_fences
+from states.planning.waiting_advice import running_fences
 from states.rules.invariants import BOOT_SECONDS
 
 WAIT_FOR_REPAIR = ManualTask(ManualTaskKind.WAIT, "wait a minute, because the supervisor is repairing the pair")

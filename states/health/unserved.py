@@ -6,13 +6,13 @@ from collections.abc import Iterable, Iterator
 
 from attrs import evolve
 
-from states.health.failing_disks import DISK_FAILING, facts_with_failing_disk
 from states.health.outage_alarms import STATUS_ADVICE
+from states.health.unfit_disks import DISK_FAILING, facts_with_failing_disk
 from states.machines.addresses import address_holders, recorded_move
 from states.model.address_move import Unreached
 from states.model.clients_network import advise_move_back, advise_network_repair, nodes_cut_off
 from states.model.facts import ClusterFacts
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity
 from states.model.remedy import CHECK, Advice, advise_repair, orchestrate_command
 from states.model.service_checks import PartlyServingLayer, facts_with_unserved

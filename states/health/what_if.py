@@ -9,10 +9,9 @@ from attrs import Factory, frozen
 
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import join_with_and
-from states.health.failing_disks import has_failing_disk
 from states.health.service_status import service_statuses
 from states.health.serving_summary import summarize_serving
-from states.health.unfit_disks import unfit_disk_problems
+from states.health.unfit_disks import has_failing_disk, unfit_disk_problems
 from states.machines.addresses import unreached_node
 from states.model.clients_network import nodes_cut_off
 from states.model.connection_log import ConnectionLog

@@ -11,10 +11,10 @@ from enum import Enum
 from states.model.address_move import ADDRESSES_LAYER, NO_MOVE, AddressMove
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
-from states.model.planned_step import PlannedStep
 from states.model.state_enums import TransitionTrigger
 from states.model.state_table import OnNodes, Row
 from states.model.step_definition import ALL, NONE, StepKind
+from states.model.step_effects import PlannedStep
 
 
 def _after_record(planned: PlannedStep) -> ClusterFacts:

@@ -2,21 +2,31 @@
 
 from __future__ import annotations
 
-from states.machines import addresses, backing_disk, degraded, layer, node, node_record, requests, resource, rolling
+from states.machines import (
+    addresses,
+    backing_disk,
+    degraded,
+    layer,
+    node_record,
+    requests,
+    resource,
+    rolling,
+    state_tracker,
+)
 from states.model.state_table import Row
-from states.subjects.backup import table as backup
-from states.subjects.drift import steps as drift
-from states.subjects.drill import table as drill
+from states.subjects.backup.table import BACKUP, FILE_RESTORE, REBUILD
+from states.subjects.drift import steps
+from states.subjects.drill.table import TABLE
 from states.subjects.fencing import take_over
-from states.subjects.fsck import table as fsck
+from states.subjects.fsck.table import CHECK, REPAIR
 from states.subjects.growth import steps as room
 from states.subjects.installation import steps as installation
 from states.subjects.preparation import steps as preparation
 from states.subjects.quorum import table as tie_breaker
 from states.subjects.splitbrain import table as split_brain_recovery
 from states.subjects.upgrade import steps as upgrade
-from states.subjects.versions import table as versions
-from states.subjects.versions import write_stop
+from states.subjects.versions import table as write_stop
+from states.subjects.versions.table import RESTORE, VERSION
 from states.subjects.witness import installation as enrolment
 from states.subjects.witness import table as witness
 
@@ -28,26 +38,26 @@ MACHINES: dict[str, tuple[Row, ...]] = {
     "tie-breaker": tie_breaker.TABLE,
     "witness": witness.TABLE,
     "recovery": (*split_brain_recovery.TABLE, *split_brain_recovery.ON_REQUEST),
-    "drift": drift.TABLE,
+    "drift": steps.TABLE,
     "room": room.TABLE,
     "preparation": preparation.TABLE,
     "upgrade": upgrade.TABLE,
     "rolling": rolling.TABLE,
-    "drill": drill.TABLE,
-    "backup": backup.BACKUP,
-    "rebuild": backup.REBUILD,
-    "backup-restore": backup.FILE_RESTORE,
-    "version": versions.VERSION,
-    "restore": versions.RESTORE,
+    "drill": TABLE,
+    "backup": BACKUP,
+    "rebuild": REBUILD,
+    "backup-restore": FILE_RESTORE,
+    "version": VERSION,
+    "restore": RESTORE,
     "versions-guard": write_stop.TABLE,
-    "fsck": fsck.CHECK,
-    "fsck-repair": fsck.REPAIR,
+    "fsck": CHECK,
+    "fsck-repair": REPAIR,
     "request": requests.TABLE,
     "record": node_record.TABLE,
     "installation": (*installation.TABLE, *enrolment.TABLE),
     "layer": layer.TABLE,
     "addresses": addresses.TABLE,
-    "node": node.TABLE,
+    "node": state_tracker.TABLE,
 }
 JOBS = ("rolling", "drill", "backup", "rebuild", "backup-restore", "version", "restore", "fsck", "fsck-repair")
 """The tables of long jobs. No plan has their steps."""

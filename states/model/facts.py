@@ -17,7 +17,7 @@ from states.model.consent import RecoveryRecord
 from states.model.fast_evolve import evolve
 from states.model.fullness import Fullness
 from states.model.job import JobRecord
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.mount_point import MountPointFiles
 from states.model.past_fence import PastFence
 from states.model.program_version import ProgramVersion

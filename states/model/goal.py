@@ -13,7 +13,7 @@ from states.model.by_name import TupleByName
 from states.model.consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.generation_identifiers import Identifiers
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.profiles import LayerStack, layer_spec_by_name
 from states.model.remedy import Advice, as_advice
 from states.model.resource_on_node import Settings
@@ -22,8 +22,7 @@ from states.model.sizes import NO_SIZES, WantedSizes
 from states.model.state_enums import Direction
 from states.model.state_table import Row, choose_row
 from states.model.step_definition import StepKey, StepKind
-from states.subjects.fencing.arbiter import Arbiter
-from states.subjects.fencing.by_hand import NO_ARBITER
+from states.subjects.fencing.arbiter import NO_ARBITER, Arbiter
 
 Args = TypeVar("Args")
 

@@ -2,8 +2,26 @@
 
 from __future__ import annotations
 
-from states.model.layer_id import layer_id
+from functools import cache
+from typing import NamedTuple
+
 from states.model.state_enums import Layer
+
+# A layer's kind and subject. Journals, looks and cluster.toml write the two as one name, such as `mount data`.
+
+
+class LayerId(NamedTuple):
+    """`subject`: the file system or service; "" for a layer of the whole cluster."""
+
+    kind: str
+    subject: str
+
+
+@cache
+def layer_id(name: str) -> LayerId:
+    """Read a layer's name."""
+    return LayerId(*name.partition(" ")[::2])
+
 
 NAMES_OF_WHAT_RUNS = {
     "corosync": "corosync",

@@ -13,9 +13,8 @@ from functools import cache, lru_cache
 from attrs import evolve, field, frozen
 
 from states.model.by_name import TupleByName
-from states.model.layer_id import layer_id
-from states.subjects.fencing.arbiter import Arbiter
-from states.subjects.fencing.by_hand import NO_ARBITER
+from states.model.layer_names import layer_id
+from states.subjects.fencing.arbiter import NO_ARBITER, Arbiter
 
 
 @frozen

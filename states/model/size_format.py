@@ -1,4 +1,4 @@
-"""Amounts of data in the words of a sentence."""
+"""Amounts of data and lengths of time in the words of a sentence."""
 
 from __future__ import annotations
 
@@ -13,3 +13,13 @@ def format_size(kib: float | None) -> str:
             break
         amount, unit = amount / 1024, larger
     return f"{amount:.0f} {unit}" if unit == "KiB" else f"{amount:.1f} {unit}"
+
+
+def format_span(seconds: float) -> str:
+    """Format a length of time in its two largest units."""
+    whole = round(seconds)
+    for large, size, small, part in (("d", 86400, "h", 3600), ("h", 3600, "min", 60), ("min", 60, "s", 1)):
+        if whole >= size:
+            rest = whole % size // part
+            return f"{whole // size} {large}{f' {rest} {small}' if rest else ''}"
+    return f"{whole} s" if whole else "less than 1 s"

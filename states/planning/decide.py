@@ -20,7 +20,7 @@ from states.model.goal import (
     WantedResource,
     wait_for_answers,
 )
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.running_config import SERVICE_PART_KINDS
 from states.model.state_enums import Direction
 from states.model.step_kinds import Action

@@ -17,13 +17,16 @@ from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, 
 from states.model.service_checks import failed_check_advice
 from states.model.state_enums import Layer, Role
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
-from states.planning.frozen_io_advice import advice_while_io_frozen, advice_while_locks_await_fencing
 from states.planning.lost_node_advice import advice_for_lost_node
 from states.planning.plan import PlanItem, build_plan
 from states.planning.plan_summary import describe_plan_purpose
-from states.planning.reboot_advice import advice_if_only_a_reboot_helps
-from states.planning.running_fence import advice_while_fence_runs
 from states.planning.stack_layers import REMEDY_BY_LAYER_STATE
+from states.planning.waiting_advice import (
+    advice_if_only_a_reboot_helps,
+    advice_while_fence_runs,
+    advice_while_io_frozen,
+    advice_while_locks_await_fencing,
+)
 from states.rules.config_safety_rules import is_only_watched
 from states.rules.found_disk_rules import why_node_cannot_mount
 from states.rules.jobs import seen_job

@@ -3,6 +3,8 @@ alone, and then what the pair can do."""
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
+
 from states.diagnosis import diagnose_without_evidence
 from states.diagnosis.blocked_port import ONE_ATTEMPT_SECONDS, both_unmanaged_firewalls_block, refuse_if_firewalls_block
 from states.diagnosis.cause_explanations import missing_disk_advice
@@ -11,17 +13,18 @@ from states.diagnosis.stuck_refusals import (
     refusal_for_stuck_state,
     wait_or_refuse_unknown_version,
 )
-from states.machines import resource as resources
+from states.machines import resource
 from states.machines.degraded import BESIDE_OUTDATED
 from states.machines.resource import (
     classify_pair,
     classify_single_side,
     must_move_primary_role,
+    standalone_sides,
     target_state_for_goal,
     worst_pair,
 )
-from states.machines.resource_pair import Pair, lacks_backing_device
-from states.model.copy_age import has_outdated_peer_in_sight
+from states.machines.resource_pair import Pair, are_both_sides_new, lacks_backing_device, primary_safe_to_demote
+from states.model.copy_age import has_outdated_peer_in_sight, is_resync_source, last_primary_nodes
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.fast_evolve import evolve
 from states.model.goal import (
@@ -40,26 +43,66 @@ from states.model.goal import (
     wait_for_answers,
 )
 from states.model.layer_names import plain_name
-from states.model.quorum import is_primary_without_quorum
+from states.model.quorum import has_quorum_without_peer, is_primary_without_quorum
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer, Resource, Role, TransitionTrigger
 from states.model.state_table import OnNodes, Row, next_row_towards_goal
-from states.model.step_kinds import Action
-from states.planning.decide_per_volume import decide_across_volumes
-from states.planning.doubted_disk_steps import step_to_end_doubt
-from states.planning.during_resync import must_promotion_await_resync
-from states.planning.late_disk import wait_for_late_disks
-from states.planning.sides_for_table_row import target_sides_for_row
+from states.model.step_kinds import Action, SampledArea, Samples
+from states.planning.during_resync import must_promotion_await_resync, wait_for_late_disks
+from states.planning.merge_decisions import decide_across_volumes
 from states.planning.start_without_peer import decide_without_peer
 from states.planning.step_safety_gate import admit_steps, step_for_side
 from states.rules.backing_disk_repair import choose_disk_record_row, choose_disk_repair_row
 from states.rules.config_safety_rules import is_fixed_by_config_write
+from states.rules.doubted_disk import choose_doubt_row, why_doubted
 from states.rules.invariants import find_running_state_violation, find_step_violation
 from states.rules.rule_context_and_violation import advise_repair_on_node
-from states.subjects.growth.existing_data import needs_metadata_by_hand, steps_to_keep_existing_data
+from states.subjects.growth.plan import needs_metadata_by_hand, steps_to_keep_existing_data
 
-SINGLE_SIDE_ROWS = tuple(row for row in resources.TABLE if row.on is OnNodes.EACH)
-PAIR_ROWS = tuple(row for row in resources.TABLE if row.on is not OnNodes.EACH)
+# The steps that end the doubt about a disk's metadata. The reasons for it are in `states.rules.doubted_disk`.
+
+
+def step_to_end_doubt(pair: Pair) -> Step | None:
+    """Return the next step that ends the doubt about a disk. None if no disk is in doubt, or if only a person can end
+    the doubt."""
+    if (chosen := choose_doubt_row(pair)) is None:
+        return None
+    row, side, peer = chosen
+    words = {"doubted": side.node, "why": why_doubted(pair, side)}
+    if row.step is Action.TAKE_SAMPLES:
+        kib = min((one.volume.size if one.attached else 0) or one.volume.backing_size or 0 for one in pair.sides)
+        return step_for_side(row, peer, pair.wanted, words=words, args=SampledArea(kib * 31 // 32))
+    args = Samples(peer.volume.samples) if row.step is Action.COMPARE_SAMPLES else None
+    return step_for_side(row, side, pair.wanted, words=words, args=args)
+
+
+SIDES: dict[OnNodes, Callable[[Pair], Iterable[ResourceOnNode | None]]] = {
+    OnNodes.ONE: lambda pair: [_side_to_promote_first(pair)],
+    OnNodes.LACKING: standalone_sides,
+    OnNodes.PRIMARIES: lambda pair: pair.primary_sides,
+    OnNodes.OTHER: lambda pair: [side for side in pair.sides if side.role is not Role.PRIMARY],
+    OnNodes.OLDER: lambda pair: [primary_safe_to_demote(pair)],
+    OnNodes.SOURCE: lambda pair: filter(is_resync_source, pair.sides),
+    OnNodes.MAJORITY: lambda pair: [next(filter(has_quorum_without_peer, pair.sides), None)],
+}
+
+
+def target_sides_for_row(pair: Pair, row: Row) -> list[tuple[ResourceOnNode, Row]]:
+    """Each side that gets the row's step, with the row."""
+    return [(side, row) for side in SIDES[row.on](pair) if side is not None]
+
+
+def _side_to_promote_first(pair: Pair) -> ResourceOnNode:
+    """The node that forces or promotes first: the one with the data of a new pair, else what was chosen before, else
+    the last Primary, else the first in the configuration."""
+    named = pair.wanted.data_on if pair.wanted.volume is None and are_both_sides_new(pair) else ""
+    last = () if pair.wanted.to or pair.wanted.prefers_first else last_primary_nodes(pair.sides)
+    name = named or dict(pair.ledger.chosen).get(pair.wanted.name, (*last, pair.wanted.nodes[0])[0])
+    return next((side for side in pair.sides if side.node == name), pair.sides[0])
+
+
+SINGLE_SIDE_ROWS = tuple(row for row in resource.TABLE if row.on is OnNodes.EACH)
+PAIR_ROWS = tuple(row for row in resource.TABLE if row.on is not OnNodes.EACH)
 """Rows a node takes by itself, and those of the pair."""
 ROWS_THAT_AWAIT_RESYNC = tuple(row for row in PAIR_ROWS if row.on is not OnNodes.SOURCE)
 
@@ -148,9 +191,9 @@ def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...],
     alone = _single_side_transitions(pair, target, goal.direction)
     if alone:
         return _gate_steps_of_table_rows(run, wanted, alone)
-    awaits = state in resources.RESYNC_STATES and must_promotion_await_resync(evolve(run, facts=whole), wanted)
+    awaits = state in resource.RESYNC_STATES and must_promotion_await_resync(evolve(run, facts=whole), wanted)
     rows = ROWS_THAT_AWAIT_RESYNC if awaits else PAIR_ROWS
-    row = next_row_towards_goal(resources.TABLE, state, target, goal.direction, pair, rows)
+    row = next_row_towards_goal(resource.TABLE, state, target, goal.direction, pair, rows)
     if row is None or row.source is Resource.UNKNOWN:
         return busy or _decide_when_no_row_applies(run, pair, state)
     if row.by is TransitionTrigger.AWAITED:
@@ -161,21 +204,21 @@ def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...],
 
 def _move_primary_with_diskless_side(run: RunState, pair: Pair) -> Decision | None:
     """Move only the Primary role. The lost disk needs a person, and clients must not wait for that."""
-    row = next_row_towards_goal(resources.TABLE, Resource.DOWN, Resource.DOWN, Direction.UP, pair, PAIR_ROWS)
+    row = next_row_towards_goal(resource.TABLE, Resource.DOWN, Resource.DOWN, Direction.UP, pair, PAIR_ROWS)
     return None if row is None else _gate_steps_of_table_rows(run, pair.wanted, target_sides_for_row(pair, row))
 
 
 def _target_keeping_primaries(pair: Pair, target: Resource) -> Resource:
     """Return the target state, raised to the number of sides that are Primary already, because `up` takes no role
     away."""
-    return resources.HEALTHY[max(resources.HEALTHY.index(target), len(pair.primary_sides))]
+    return resource.HEALTHY[max(resource.HEALTHY.index(target), len(pair.primary_sides))]
 
 
 def _is_goal_state_reached(goal: Goal, pair: Pair, state: Resource, target: Resource) -> bool:
     if goal.direction is Direction.DOWN:
         return not any(side.configured or side.configured is None for side in pair.sides)
     # `up` takes no role away
-    return not must_move_primary_role(pair) and state in resources.HEALTHY[resources.HEALTHY.index(target) :]
+    return not must_move_primary_role(pair) and state in resource.HEALTHY[resource.HEALTHY.index(target) :]
 
 
 def _confirm_goal_reached(goal: Goal, facts: ClusterFacts, pair: Pair) -> Decision:
@@ -219,7 +262,7 @@ def _single_side_transitions(pair: Pair, target: Resource, way: Direction) -> li
         if target is Resource.DOWN and not side.configured:
             continue
         row = next_row_towards_goal(
-            resources.TABLE, _side_state_for_target(side, target), target, way, pair, SINGLE_SIDE_ROWS
+            resource.TABLE, _side_state_for_target(side, target), target, way, pair, SINGLE_SIDE_ROWS
         )
         if (
             row is not None
@@ -283,7 +326,7 @@ def _wait_for_event_or_refuse(run: RunState, pair: Pair, row: Row) -> Decision:
     wanted = pair.wanted
     # they would connect by themselves
     if row.source in (Resource.CONNECTING, Resource.DEGRADED) and not pair.is_connected:
-        probe = Step.from_row(resources.row_of_event("connect"), pair.sides[0].node, wanted.name)
+        probe = Step.from_row(resource.row_of_event("connect"), pair.sides[0].node, wanted.name)
         violation = find_step_violation(run.facts, probe, wanted, run.goal)
         if violation is not None:
             return violation.to_refusal(evolve(probe, node=" and ".join(wanted.nodes)))

@@ -1,4 +1,4 @@
-"""What a plan is for, in the few words that stand before `orchestrate up` in a piece of advice."""
+"""A plan in few words: what it is for, the stages that an owner sees, and what a run has left undone."""
 
 from __future__ import annotations
 
@@ -7,7 +7,12 @@ from collections.abc import Callable
 from states.diagnosis.formatting import join_with_and
 from states.machines.addresses import TAKE_ADDRESSES
 from states.machines.backing_disk import BackingDisk
-from states.model.goal import Step
+from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
+from states.machines.resource import HEALTHY, classify_pair, target_state_for_goal, worst_pair
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal, RunLedger, Step
+from states.model.layer_names import layer_id, plain_name
+from states.model.state_enums import Layer
 from states.model.step_kinds import Action
 from states.planning.plan import Plan
 from states.subjects.drift.steps import ADJUST, RECORD_SERVICE, RETIRE
@@ -96,3 +101,70 @@ def _join_names_abbreviated(steps: list[Step], name: Callable[[Step], str] = lam
         if len(names) <= MAX_NAMES_SHOWN
         else [*names[: MAX_NAMES_SHOWN - 1], f"{len(names) - MAX_NAMES_SHOWN + 1} more"]
     )
+
+
+SETTINGS = ("Writing the settings",) * 2
+CLUSTER = ("Starting the cluster and its locks", "Leaving the cluster on {node}")
+REPLICATION = ("Starting the replication", "Stopping the replication on {node}")
+NEW_FILE_SYSTEM = ("Making the file system",) * 2
+MOUNT = ("Mounting the file system on {node}", "Unmounting the file system on {node}")
+SHARES = ("Starting the shares on {node}", "Stopping the shares on {node}")
+SERVICE = ("Starting the service on {node}", "Stopping the service on {node}")
+"""Each has the words for the way up, and for the way down. What both nodes do together names no node."""
+
+STAGE_OF_LAYER = {
+    **dict.fromkeys(("packages", "config", "module", "boot", "port", "files", "authkey"), SETTINGS),
+    **dict.fromkeys(("settings", "sealed", "hosts", "lvmconf"), SETTINGS),
+    **dict.fromkeys(("corosync", "dlm", "lvmlockd", "cman", "version", "fenced", "clvmd", "rgmanager"), CLUSTER),
+    **dict.fromkeys(("vg", "lv", "gfs2", "formatted"), NEW_FILE_SYSTEM),
+    **dict.fromkeys(("lockspace", "active", "group", "mount"), MOUNT),
+    **dict.fromkeys(("ctdb", "users", "domain", "samba", "winbind", "nfs", "units"), SHARES),
+    **dict.fromkeys(("address", "addresses", "shares", "exports"), SHARES),
+}
+STAGE_OF_KIND = {
+    **dict.fromkeys((Action.CREATE_METADATA, Action.ATTACH, Action.CONNECT), REPLICATION[0]),
+    Action.FORCE_PRIMARY: "Starting the first copy, from {node}",
+    Action.TAKE_DOWN: REPLICATION[1],
+    Action.PROMOTE: "",
+    Action.DEMOTE: "",
+}
+
+
+def stage_of(step: Step, *, has_shares: bool = True) -> str | None:
+    """Return the stage that a step belongs to, in words. Empty for a step that is not worth a line. None for an unusual
+    step, which is reported with its reason."""
+    kind = step.kind
+    if kind in (Action.START_LAYER, Action.STOP_LAYER):
+        both = STAGE_OF_LAYER.get(layer_id(step.layer).kind)
+        both = SERVICE if both is SHARES and not has_shares else both
+        words = both[kind is Action.STOP_LAYER] if both else None
+    else:
+        is_unremarkable = kind.only_records and not kind.destructive
+        words = STAGE_OF_KIND.get(kind, "" if kind.stage is None and is_unremarkable else kind.stage)
+    return words and words.format(node=step.node)
+
+
+# What a run that ended before its goal has left undone, in words. Pure; says only what was seen.
+
+
+def describe_unfinished_work(goal: Goal, facts: ClusterFacts) -> tuple[str, ...]:
+    """Describe what a run up has left undone: resources that are not where they should be, then each node's layers that
+    are not Up, lowest first."""
+    found = []
+    for wanted in goal.resources:
+        state = classify_pair(worst_pair(facts, wanted, RunLedger()))
+        if state not in HEALTHY[HEALTHY.index(target_state_for_goal(goal, wanted)) :]:
+            found.append(f"{wanted.name} is {state.value}")
+    for node in facts.nodes:
+        if not node.reachable:
+            found.append(f"{node.name} cannot be seen")
+            continue
+        stack = stack_with_services_placed(goal, facts)
+        missing = [
+            plain_name(placed.name)
+            for placed in stack.layers
+            if node.name in placed.nodes and effective_layer_fact(stack, facts, placed, node.name).state is not Layer.UP
+        ]
+        if missing:
+            found.append(f"not up on {node.name}: {', '.join(missing)}")
+    return tuple(found)

@@ -15,7 +15,7 @@ from states.model.step_kinds import Action
 from states.rules.node_reachability import refuse_wrong_drbd_device
 from states.rules.rule_context_and_violation import Check, RuleContext, SafetyRule
 from states.subjects.drift.facts import nodes_lacking_quorum_or_fencing
-from states.subjects.quorum.steps import TIE
+from states.subjects.quorum.table import TIE
 from states.subjects.splitbrain.rules import is_connect_covered_by_consent
 
 UNUSABLE_DEFINITION_RULES = ("cannot-describe", "same-device")

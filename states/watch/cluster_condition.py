@@ -13,15 +13,29 @@ from attrs import evolve
 
 from states.diagnosis.causes import has_lost_disk
 from states.health.data_safety import CopiesState
-from states.health.serving_summary import ServingState, list_names
+from states.health.serving_summary import ServingState, ServingSummary, list_names
 from states.machines.addresses import address_holders
+from states.model.facts import ClusterFacts
 from states.model.problem import Severity
 from states.model.state_enums import Role
-from states.planning.running_fence import cluster_fences_by_itself
+from states.planning.waiting_advice import cluster_fences_by_itself
 from states.rules.node_reachability import evidence_node_is_running
 from states.subjects.history.records import WRITES_WAITED, Condition, Deed, DeedKind, Pause, PauseCause, Served
 from states.watch.cluster_snapshot import ClusterSnapshot, UnseenChange
-from states.watch.unserved_addresses import unserved_addresses
+
+
+def unserved_addresses(addresses: Iterable[str], facts: ClusterFacts, serving: ServingSummary) -> tuple[str, ...]:
+    """Return the addresses that are on no serving node. The nodes are not looked at in the same moment. So an address
+    that is seen nowhere counts only if a node is known not to serve: otherwise it is on its way to that node. Nothing
+    is known of the addresses of a node that may run."""
+    idle = [facts.node(name) for name in serving.obstacles if name not in serving.nodes]
+    if not serving.nodes or not idle:
+        return ()
+    seen_at = max(facts.node(name).seen_at for name in serving.nodes)
+    known = all(node.seen_at >= seen_at if node.reachable else node.name in facts.nodes_fenced for node in idle)
+    holders = address_holders(facts)
+    return tuple(one for one in addresses if (holders[one] not in serving.nodes if one in holders else known))
+
 
 MAX_BACKDATE_SECONDS = 30.0
 """Older evidence is about another fault."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Sequence
 from enum import Enum
 
@@ -9,8 +10,9 @@ from attrs import Factory, frozen
 
 from states.health.assessment import Assessment
 from states.health.last_tests import LastTests
+from states.health.outage_alarms import STATUS_ADVICE
 from states.health.self_repair import self_repair_seen
-from states.health.serving_summary import ServingState, is_out_of_sight, why_unreachable
+from states.health.serving_summary import ServingState, is_out_of_sight, list_names, why_unreachable
 from states.health.take_over_readiness import TakeOver, TakeOverReadiness
 from states.health.what_if import Forecaster
 from states.model.facts import ClusterFacts
@@ -19,7 +21,8 @@ from states.model.problem import Problem, Severity, worst_first
 from states.model.remedy import ManualTaskKind
 from states.planning.repair.limits import RepairHistory
 from states.planning.repair.plan import RepairPolicies
-from states.watch.planned_reboot import is_explained_by_reboot, nodes_in_reboot
+from states.watch.alarm_timing import is_explained_by_reboot, nodes_in_reboot
+from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.supervisor_decision import decide_alarms_and_repair
 
 
@@ -133,3 +136,33 @@ def judge_findings(found: Sequence[Problem], served: ServingState | None) -> Clu
 def first_and_count(sentences: Sequence[str]) -> str:
     """The first sentence, and how many follow. "" for none."""
     return "".join(sentences[:1]) + (f" (and {len(sentences) - 1} more)" if len(sentences) > 1 else "")
+
+
+ROUNDING_SECONDS = 5
+
+
+@frozen
+class Outlook:
+    """Whether a person has to act in an outage, and the sentence that says so. `must_act`: None while that is not
+    known."""
+
+    must_act: bool | None
+    words: str
+
+
+def outage_outlook(snapshot: ClusterSnapshot, forecaster: Forecaster, *, command_runs: bool = False) -> Outlook:
+    """Say whether a person has to act, and if not, how long the outage will take. An alarm counts more than a forecast,
+    because only the supervisor knows what has failed already. While a typed command runs, no other one would be
+    accepted."""
+    if command_runs:
+        return Outlook(None, "A command is changing the pair. Wait until it has ended.")
+    is_judged = all(node.fresh for node in snapshot.facts.nodes if node.reachable)  # else no next step is known yet
+    critical = [one.advice for one in snapshot.alarms if one.severity is Severity.CRITICAL]
+    tasks = [advice.first for advice in critical if is_judged or advice != STATUS_ADVICE]
+    if any(task is None or task.kind is not ManualTaskKind.WAIT for task in tasks):
+        return Outlook(True, "You have to act. The next step is below.")
+    forecast = forecaster.end_of_outage() if snapshot.repairing else None
+    if forecast is None or not forecast.seconds:
+        return Outlook(None, "Wait a moment. An alarm will say if you have to act.")
+    seconds = math.ceil(forecast.seconds / ROUNDING_SECONDS) * ROUNDING_SECONDS
+    return Outlook(False, f"You need not act. {list_names(forecast.serving)} will serve in about {seconds} s.")

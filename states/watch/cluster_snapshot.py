@@ -19,7 +19,7 @@ from states.model.problem import Problem
 from states.model.state_enums import Resource, Role
 from states.subjects.history.records import Pause
 from states.subjects.verify.rules import VerifyResult
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 from states.watch.state_colours import state_beside_primary
 
 FIRST_LOOK_SECONDS = 1.0

@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 from orchestrator.subjects.audit import log
 from orchestrator.subjects.audit.events import FileAction, FileEvent, format_log_line, parse_log_line, parse_samba_line
 from orchestrator.subjects.audit.log import BLOCK_BYTES, AuditLog, Search, log_parts
+from orchestrator.subjects.audit.reader import LineJoiner
 from orchestrator.subjects.audit.spool import Spool
-from orchestrator.subjects.audit.whole_reports import LineJoiner
 from states.subjects.ransomware.incident import Client
 
 ANNA, BOB = Client("OFFICE\\anna", "10.0.0.6"), Client("bob", "10.0.0.7", "PC-BOB")

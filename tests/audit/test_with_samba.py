@@ -11,10 +11,9 @@ import pytest
 from fixtures.lab.system import wait_until
 from orchestrator.subjects.audit.deleters import changes_among
 from orchestrator.subjects.audit.reader import EventReader
-from orchestrator.subjects.flusher.on_node import places
+from orchestrator.subjects.flusher.on_node import settings
 from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
-from orchestrator.subjects.ransomware import lock_out
-from orchestrator.subjects.ransomware import places as ransomware_places
+from orchestrator.subjects.ransomware import enforcer, records
 from orchestrator.subjects.versions.places import ROOM_FILE
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import PACKAGE
@@ -30,7 +29,7 @@ MORE = "[samba]\nstreams = true\n[supervise]\non_nodes = true\n[versions]\n"
 def pair(tmp_path_factory):
     with started_pair(tmp_path_factory.mktemp("audit")) as made:
         made.path.write_text(CLUSTER + MORE)
-        made.first.write(str(places.LOG_LEVEL_FILE), OwnersSamba().log_lines(places.SPOOL_FILE))
+        made.first.write(str(settings.LOG_LEVEL_FILE), OwnersSamba().log_lines(settings.SPOOL_FILE))
         made.serve(made.first)
         for name in ("anna", "bob"):
             made.type(f"user add {name}", "the-word")
@@ -43,14 +42,14 @@ def can(pair, user, command):
 
 def changes_since(pair, before=""):
     reader = EventReader({"files": "/srv/files"})
-    lines = pair.first.read(str(places.SPOOL_FILE)).removeprefix(before).splitlines()
+    lines = pair.first.read(str(settings.SPOOL_FILE)).removeprefix(before).splitlines()
     print(*lines, sep="\n")
     return changes_among(reader.read(lines, 0, "nobody") + reader.read([], 10, "nobody"))
 
 
 def changes_by_clients(pair, *steps):
     """Each step: a user, and what `handles_client.py` is to do."""
-    before, client = pair.first.read(str(places.SPOOL_FILE)), Path(__file__).with_name("handles_client.py")
+    before, client = pair.first.read(str(settings.SPOOL_FILE)), Path(__file__).with_name("handles_client.py")
     subprocess.run([*pair.first.argv()[:2], "--net", sys.executable, client, *steps], check=True, timeout=120)
     return [
         (one.client.user, one.action.value, one.path.removeprefix("files/all/")) for one in changes_since(pair, before)
@@ -76,9 +75,9 @@ def test_changes_are_reported_and_reading_is_not(pair):
 
 def test_opening_a_file_with_the_right_to_write_is_no_change(pair):
     assert can(pair, "anna", "put /etc/hosts opened")
-    before = pair.first.read(str(places.SPOOL_FILE))
+    before = pair.first.read(str(settings.SPOOL_FILE))
     assert can(pair, "bob", "open opened")
-    lines = pair.first.read(str(places.SPOOL_FILE)).removeprefix(before).splitlines()
+    lines = pair.first.read(str(settings.SPOOL_FILE)).removeprefix(before).splitlines()
     assert any(line.endswith("/opened") for line in lines)
     assert not changes_since(pair, before)
 
@@ -100,7 +99,7 @@ def test_a_name_with_a_colon_is_no_stream(pair):
     pair.first.run(
         'cd /srv/files/all && mkdir -m 777 colon && install -m 666 /etc/hosts "colon/Minutes 10:30.txt"', check=True
     )
-    before = pair.first.read(str(places.SPOOL_FILE))
+    before = pair.first.read(str(settings.SPOOL_FILE))
     assert can(pair, "bob", "cd colon; del *")
     assert [(one.action.value, one.path) for one in changes_since(pair, before)] == [
         ("deleted", "files/all/colon/Minutes 10:30.txt")
@@ -111,10 +110,10 @@ def restrict(pair, tmp_path, monkeypatch, clients, *, limits_room=False):
     """The guard's files are written here, and copied."""
     with monkeypatch.context() as patch:
         use_records_in(tmp_path, patch)
-        lock_out.free_machines(clients)
-        lock_out.write_restrictions(ransomware_places.RUN_FOLDER, {None: ""}, clients, limits_room=limits_room)
+        enforcer.free_machines(clients)
+        enforcer.write_restrictions(records.RUN_FOLDER, {None: ""}, clients, limits_room=limits_room)
     top = tmp_path / "records"
-    pair.first.run('rm -rf "$1"', str(ransomware_places.RUN_FOLDER), check=True)
+    pair.first.run('rm -rf "$1"', str(records.RUN_FOLDER), check=True)
     for path in top.rglob("*.conf"):
         pair.first.write(f"/{path.relative_to(top)}", path.read_text().replace(str(top), ""))
 

@@ -8,7 +8,6 @@ import pytest
 from attrs import evolve
 
 from orchestrator.subjects.snapshots.view import _freeze_limit_and_advice
-from states.subjects.backup.attempts import changes_for_new_attempt, lost_attempt, without_stale_failure
 from states.subjects.backup.causes import BackupCause, diagnose
 from states.subjects.backup.problems import EXPLANATIONS, backup_problems
 from states.subjects.backup.record import (
@@ -30,7 +29,7 @@ from states.subjects.backup.restore import (
     refuse_unfit_targets,
     shrinking_warning,
 )
-from states.subjects.backup.schedule import BackupSchedule
+from states.subjects.backup.schedule import BackupSchedule, changes_for_new_attempt, lost_attempt, without_stale_failure
 
 HOUR, DAY = 3600, 86400
 MIDNIGHT = 20000 * DAY

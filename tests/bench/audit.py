@@ -15,12 +15,12 @@ import click
 from attrs import evolve
 
 from fixtures.lab.layout import CLIENT, DISK_KINDS
-from orchestrator.subjects.audit.places import LOG_DIR
+from orchestrator.subjects.audit.log import LOG_DIR
 from tests.bench import debian_packages
 from tests.bench.folder import bench_folder
 from tests.bench.progress import Progress, table
 from tests.bench.working_day import LOADS, SPEC, Desk
-from tests.lab import working_day_support as day
+from tests.lab import working_day_support
 from tests.lab.cluster import N1, Cluster, booted
 
 UNWATCHED = '\n[share.unwatched]\npath = "unwatched"\nwrite = ["*"]\noptions = {"full_audit:syslog" = "no"}\n'
@@ -45,14 +45,14 @@ SEARCHES = {
 
 
 def speed_table(pair: Cluster, layout: str, rounds: int, progress: Progress) -> str:
-    watched = day.Server(day.ADDRESSES[layout])
+    watched = working_day_support.Server(working_day_support.ADDRESSES[layout])
     servers = {"without": evolve(watched, share="unwatched", folder="/srv/files/unwatched"), "with": watched}
     rates = {load.name: {name: list[float]() for name in servers} for load in LOADS}
     for number in range(rounds):
-        day.take_version(pair)
+        working_day_support.take_version(pair)
         desks = {name: Desk(pair, server, f"round{number}") for name, server in servers.items()}
         for desk in desks.values():
-            day.smbclient(pair, desk.server, [f"mkdir {desk.folder}"])
+            working_day_support.smbclient(pair, desk.server, [f"mkdir {desk.folder}"])
         for load in LOADS:
             for name in sorted(desks, reverse=bool(number % 2)):
                 progress.now(f"{load.name}, {name} the audit")
@@ -67,7 +67,7 @@ def speed_table(pair: Cluster, layout: str, rounds: int, progress: Progress) -> 
 def search_table(pair: Cluster) -> str:
     def seconds(words: str) -> str:
         began = time.monotonic()
-        day.type_and_succeed(pair, f"orchestrate audit {words}")
+        working_day_support.type_and_succeed(pair, f"orchestrate audit {words}")
         return f"{time.monotonic() - began:.1f}"
 
     before = {name: seconds(words) for name, words in SEARCHES.items()}
@@ -77,7 +77,13 @@ def search_table(pair: Cluster) -> str:
 
 
 @click.command()
-@click.option("--layout", "layouts", type=click.Choice(list(day.ADDRESSES)), multiple=True, default=list(day.ADDRESSES))
+@click.option(
+    "--layout",
+    "layouts",
+    type=click.Choice(list(working_day_support.ADDRESSES)),
+    multiple=True,
+    default=list(working_day_support.ADDRESSES),
+)
 @click.option("--disk-kind", type=click.Choice(list(DISK_KINDS)), default="rotating", show_default=True)
 @click.option("--rounds", type=click.IntRange(1), default=3, show_default=True)
 def main(layouts: tuple[str, ...], disk_kind: str, rounds: int) -> None:
@@ -89,9 +95,9 @@ def main(layouts: tuple[str, ...], disk_kind: str, rounds: int) -> None:
             booted(Path(folder, "lab"), evolve(SPEC, disk_kind=disk_kind, disks=1)) as lab,
         ):
             debian_packages.install(lab, {CLIENT: ("dbench",)})
-            pair = day.describe_pair(lab, Path(folder), layout)
+            pair = working_day_support.describe_pair(lab, Path(folder), layout)
             pair.at.write_text(pair.at.read_text() + UNWATCHED)
-            day.start_pair(pair)
+            working_day_support.start_pair(pair)
             click.echo(f"\n{search_table(pair)}\n")
             click.echo(f"\n{speed_table(pair, layout, rounds, progress)}\n")
 

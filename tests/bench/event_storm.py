@@ -33,8 +33,8 @@ from orchestrator.run.journal import Journal
 from orchestrator.supervisor.daemon import freeze_startup_objects
 from orchestrator.supervisor.listeners.create import create_listeners
 from orchestrator.supervisor.listeners.metrics import SnapshotBoard
-from orchestrator.supervisor.observe.counter_names import GAPS
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
+from orchestrator.supervisor.observe.state_change_history import GAPS
 from states.planning.repair.plan import OBSERVE
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.bench.event_latency import EVENT_SECONDS, FLIP, SETTLED, Lag, brought_up

@@ -11,7 +11,7 @@ from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.subjects.splitbrain.extents import Extents
 from orchestrator.subjects.splitbrain.manifest import ChangedBlocks
 from orchestrator.subjects.splitbrain.save_blocks import read_victim_extents, save_victim_blocks
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 from tests.lab.cluster import DISK, N2, Cluster
 from tests.lab.saved import on, request, split
 

@@ -29,7 +29,7 @@ from states.model.state_enums import (
     Role,
 )
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad, StateMachineStatus, StateTransition
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 from tests.support.stack_cluster import CTDB, FENCED, ONE, OTHER, away, facts_of, loaded, off, with_layer, with_side
 
 NOW = 1_700_000_000.0

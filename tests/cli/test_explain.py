@@ -28,7 +28,7 @@ from orchestrator.documentation_search import (
     read_topic_aliases,
     search_manual,
 )
-from orchestrator.drbd.kernel_log import last_disconnect_reason
+from orchestrator.drbd.connection_log import last_disconnect_reason
 from orchestrator.errors import ConfigError
 from orchestrator.render import print_status_and_next_step
 from states.diagnosis.causes import Cause

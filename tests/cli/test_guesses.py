@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from orchestrator.cli import main
-from orchestrator.cli.guesses import ANSWERS, SECOND_SPELLINGS, usual_spelling
+from orchestrator.cli.suggesting_group import ANSWERS, SECOND_SPELLINGS, usual_spelling
 
 
 def typed(capsys, *words):

@@ -18,11 +18,16 @@ from click.testing import CliRunner
 from orchestrator.cli import common
 from orchestrator.cli.journal import journal
 from orchestrator.cli.moments import parse_moment
-from orchestrator.run import journal_places
+from orchestrator.run import journal as journal_places
 from orchestrator.run.journal import Journal
 from orchestrator.subjects.history.command import history
-from orchestrator.subjects.history.file import FULL_BYTES, append_history
-from orchestrator.subjects.history.on_nodes import NodeHistoryError, append_history_on_node, read_history_on_node
+from orchestrator.subjects.history.file import (
+    FULL_BYTES,
+    NodeHistoryError,
+    append_history,
+    append_history_on_node,
+    read_history_on_node,
+)
 from orchestrator.transport import CommandExited, CommandNotSent, TransportFailure
 from states.subjects.history.records import Deed, DeedKind
 from tests.states.incidents_support import ALONE, LOST, MOVED, STOPPED, WELL, watch

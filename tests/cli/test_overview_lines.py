@@ -12,13 +12,13 @@ import pytest
 from attrs import asdict, evolve
 
 from fixtures.situations import HERE, load
+from orchestrator.cli.impatient_look import first_answer_lines
 from orchestrator.cli.overview import row_from_facts
+from orchestrator.cli.status_plugin import cluster_plugin_line, folder_plugin_line
 from orchestrator.probes.all_probes import PROBES
 from orchestrator.probes.probe import Question
 from orchestrator.render import print_cluster_state
-from orchestrator.render.first_answers import first_answer_lines
 from orchestrator.render.overview import ClusterRow, overview_screen, worst_first
-from orchestrator.render.plugin_line import cluster_plugin_line, folder_plugin_line
 from states.health.serving_summary import ServingState
 from states.health.unserved import WRITES_WAIT
 from states.model.drill_record import DrillRecord, DrillResult

@@ -10,7 +10,7 @@ from fixtures.lab.system import wait_until
 from orchestrator.cli import progress_bars
 from orchestrator.render import progress_screen
 from orchestrator.render.progress_screen import ProgressScreen
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 
 
 def test_a_line_has_the_time_left_once_that_is_known(monkeypatch, capsys):

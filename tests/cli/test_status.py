@@ -12,7 +12,7 @@ from attrs import evolve
 from orchestrator.cli.status import status_to_json
 from orchestrator.config import Config
 from orchestrator.render import print_status_and_next_step
-from states.health.take_over_alarms import take_over_to_promise
+from states.health.take_over_readiness import take_over_to_promise
 from states.model.facts import ClusterFacts, LayerFact, PendingFenceFact
 from states.model.state_enums import ConnectionState, Direction, Layer
 from tests.support.stack_cluster import ONE, OTHER, away, facts_of, loaded, with_layer

@@ -9,10 +9,10 @@ import tomllib
 import pytest
 from jsonschema import Draft7Validator
 
+from orchestrator.cli.check_offline import parse_config_offline
 from orchestrator.config import load, secret_sources
 from orchestrator.config.digest import config_digest
 from orchestrator.config.load import parse_config_leniently
-from orchestrator.config.parse_offline import parse_config_offline
 from orchestrator.config.schema import cluster_schema
 from orchestrator.errors import ConfigError
 from orchestrator.node.redacting_transport import SecretRedactor

@@ -17,8 +17,7 @@ from orchestrator.subjects.domain.node_calls import DomainNodes
 from orchestrator.subjects.domain.settings import wanted_membership
 from orchestrator.transport import CommandNotSent, TransportFailure
 from states.model.remedy import ManualTaskKind
-from states.subjects.domain.facts import DomainOnNode
-from states.subjects.domain.problems import obstacles_to_join
+from states.subjects.domain.facts import DomainOnNode, obstacles_to_join
 from tests.domain.domain_support import SERVICE, SHARE
 from tests.layers.ctdb.pair_support import PLAIN, with_ctdb
 from tests.support.stack_cluster import loaded

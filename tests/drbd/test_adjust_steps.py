@@ -9,9 +9,9 @@ import pytest
 from fixtures.situations import situations
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.definitions.compare_with_kernel import compare_running_settings
-from orchestrator.drbd.device_growth import device_growth_from_log
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.layers.step_context import StepContext
+from orchestrator.drbd.room import device_growth_from_log
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.node.records import format_service_record, parse_node_records
 from orchestrator.node.steps import step_argv
 from orchestrator.text.output_sections import OutputSections

@@ -19,11 +19,11 @@ from orchestrator.drbd.adopt.generate_config import (
     config_from_surveys,
     node_names_from_surveys,
     render_minimal_toml,
+    suggested_service_toml,
 )
 from orchestrator.drbd.adopt.node_survey import SCRIPT as SURVEY
 from orchestrator.drbd.adopt.node_survey import NodeSurvey, parse_node_survey
 from orchestrator.drbd.adopt.run_surveys import SurveyResults
-from orchestrator.drbd.adopt.suggest_services import suggested_service_toml
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file

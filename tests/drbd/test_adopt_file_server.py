@@ -13,7 +13,7 @@ from orchestrator.drbd.adopt.generate_config import render_minimal_toml
 from orchestrator.drbd.adopt.node_survey import NodeSurvey
 from orchestrator.drbd.adopt.suggest_file_server import describe_file_server
 from orchestrator.errors import ConfigError
-from orchestrator.layers.own_files import COROSYNC_CONF, why_own_file_does_not_fit
+from orchestrator.layers.node_file import COROSYNC_CONF, why_own_file_does_not_fit
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 

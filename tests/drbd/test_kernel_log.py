@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.drbd.kernel_log import last_disconnect_reason
+from orchestrator.drbd.connection_log import last_disconnect_reason
 from tests.support.captures import captured
 from tests.support.strategies import STEADY
 

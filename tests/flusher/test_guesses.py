@@ -2,7 +2,7 @@
 
 import pytest
 
-from orchestrator.subjects.flusher.on_node.guesses import GuessCounter, Login, parse_login
+from orchestrator.subjects.flusher.on_node.logins import GuessCounter, Login, parse_login
 
 WRONG, RIGHT = (Login("192.0.2.7", status) for status in (b"NT_STATUS_WRONG_PASSWORD", b"NT_STATUS_OK"))
 

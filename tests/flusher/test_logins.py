@@ -11,8 +11,8 @@ import pytest
 from fixtures.lab.system import wait_until
 from orchestrator.config import load
 from orchestrator.subjects.flusher.files import FOLDER, flusher_files
-from orchestrator.subjects.flusher.on_node import places
-from orchestrator.subjects.flusher.on_node.guesses import FREE_GUESSES, LONGEST_WAIT_SECONDS, SECONDS_PER_GUESS
+from orchestrator.subjects.flusher.on_node import settings
+from orchestrator.subjects.flusher.on_node.logins import FREE_GUESSES, LONGEST_WAIT_SECONDS, SECONDS_PER_GUESS
 from tests.users.pair_support import started_pair
 
 pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
@@ -32,7 +32,7 @@ def served(tmp_path_factory):
 
 def start_flusher(pair):
     pair.first.run(f"{FLUSHER} serve 2>/run/flusher.log & echo $! >/run/flusher.pid", check=True)
-    has_log = f"ls -l /proc/$(cat /run/samba/smbd.pid)/fd | grep -q {places.LOG_FILE}"
+    has_log = f"ls -l /proc/$(cat /run/samba/smbd.pid)/fd | grep -q {settings.LOG_FILE}"
     assert wait_until(lambda: not pair.first.run(has_log).returncode, 60), pair.first.read("/run/flusher.log")
 
 
@@ -72,7 +72,7 @@ def test_guesses_are_slowed_and_the_user_gets_in_from_anywhere(pair):
     assert all(SECONDS_PER_GUESS / 2 < one < SECONDS_PER_GUESS + 1 for one in (*seconds, own_seconds))
     how, next_seconds = log_in(pair.second, WORD)
     assert (how, next_seconds < 1) == ("in", True)
-    assert pair.first.read(str(places.STATE_FILE)) == ""
+    assert pair.first.read(str(settings.STATE_FILE)) == ""
     assert "logins from 10.99.0.12 are slowed" in pair.first.read("/run/flusher.log")
     print(f"wrong: {seconds}, right: {own_seconds}, right again: {next_seconds}")
 
@@ -113,5 +113,5 @@ def test_logins_go_on_without_the_flusher_and_are_slowed_again_with_it(pair):
 def test_the_owners_use_of_the_log_class_stays_and_is_reported(pair):
     own = "[global]\nlog level = 0 auth_json_audit:3@/run/own.log\n"
     pair.first.run("cat >>/etc/samba/smb.conf && smbcontrol smbd reload-config", stdin=own, check=True)
-    assert wait_until(lambda: pair.first.read(str(places.STATE_FILE)).startswith("not-slowed `log level`"), 60)
+    assert wait_until(lambda: pair.first.read(str(settings.STATE_FILE)).startswith("not-slowed `log level`"), 60)
     assert wait_until(lambda: log_in(pair.second, "wrong") and "anna" in pair.first.run("cat /run/own.log").stdout, 60)

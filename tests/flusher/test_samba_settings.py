@@ -4,12 +4,10 @@ import pytest
 from attrs import evolve
 
 from orchestrator.subjects.flusher.files import flusher_settings
-from orchestrator.subjects.flusher.on_node import places
-from orchestrator.subjects.flusher.on_node.keeper import LAST_LINES
+from orchestrator.subjects.flusher.on_node import settings
+from orchestrator.subjects.flusher.on_node.keeper import LAST_LINES, unreported_shares
 from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
-from orchestrator.subjects.flusher.on_node.shares import unreported_shares
-from orchestrator.subjects.samba.files import render_samba_conf
-from orchestrator.subjects.samba.safeguard_lines import lacks_only_safeguards
+from orchestrator.subjects.samba.files import lacks_only_safeguards, render_samba_conf
 from tests.support.stack_cluster import FENCED, loaded
 
 OURS = "[global]\ninclude = /etc/samba/orchestrate.conf\n"
@@ -32,12 +30,12 @@ def read(tmp_path, text):
 def test_the_owners_log_level_stays_and_only_a_file_gets_the_reports(tmp_path):
     (tmp_path / "more.conf").write_text("Debug Level = 1 \\\n auth:3\n")
     owner = read(tmp_path, f"[global]\n;log level = 9\nlogging = systemd, syslog@1\ninclude = {tmp_path}/more.conf\n")
-    first, second = owner.log_lines(places.LOG_FILE).splitlines()
+    first, second = owner.log_lines(settings.LOG_FILE).splitlines()
     assert first.split()[3:] == [
         "1",
         "auth:3",
-        f"full_audit:1@{places.LOG_FILE}",
-        f"auth_json_audit:3@{places.LOGINS_FILE}",
+        f"full_audit:1@{settings.LOG_FILE}",
+        f"auth_json_audit:3@{settings.LOGINS_FILE}",
     ]
     assert second == "logging = file systemd@0 syslog@0"
     assert owner.files == (tmp_path / "smb.conf", tmp_path / "more.conf")

@@ -13,15 +13,14 @@ from fixtures.sim.transport import SimTransport
 from orchestrator.config.stack_sections import FilesystemSection
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.subjects.fsck.checker import SCRIPT
+from orchestrator.subjects.fsck.check import SCRIPT
 from orchestrator.subjects.fsck.repair import devices_of_mounts
 from orchestrator.subjects.symptoms.damage import BEGUN, PASSED, lines_since_passed_check
 from orchestrator.subjects.symptoms.kernel_lines import first_withdrawal
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from states.model.goal import Step
 from states.model.state_enums import Direction
-from states.subjects.fsck.plan import goals_without_mounts, node_for_repair, serving_goal
-from states.subjects.fsck.table import RUN_FSCK
+from states.subjects.fsck.table import RUN_FSCK, goals_without_mounts, node_for_repair, serving_goal
 
 FATAL = "gfs2: fsid=nas:files.0: fatal: filesystem consistency error - inode = 4 2345"
 BEGINS, PASSES = BEGUN.format("r0"), PASSED.format("r0")

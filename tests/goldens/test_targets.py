@@ -26,7 +26,7 @@ from states.rules.doubted_disk import classify_doubt
 from states.subjects.drift.facts import cluster_service_records, kernel_setting_differences, removed_parts_still_running
 from states.subjects.drift.steps import Drift, growth_state, settings_state
 from states.subjects.fencing.fencing_arbiter import Failover
-from states.subjects.growth.existing_data import steps_to_keep_existing_data
+from states.subjects.growth.plan import steps_to_keep_existing_data
 from states.subjects.growth.steps import Size, shortfalls, sides_of_each_volume
 from states.subjects.installation.steps import Setup, setup_state
 from states.subjects.quorum.table import TieBreakerLink, classify_tie_breaker_link

@@ -10,8 +10,8 @@ from orchestrator.config import load, ssh_settings
 from orchestrator.subjects.installation.parse import ExpectedInstallation, installation_facts
 from orchestrator.subjects.installation.settings import settings_digest
 from orchestrator.subjects.installation.steps import CALLS
+from orchestrator.subjects.preparation.probe import find_sudo_rules, remove_sudo_rules
 from orchestrator.subjects.preparation.section import PrepareSection
-from orchestrator.subjects.preparation.sudo_rule import find_sudo_rules, remove_sudo_rules
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.facts import ClusterFacts, NodeFacts

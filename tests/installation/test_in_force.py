@@ -17,9 +17,9 @@ from orchestrator.config import load
 from orchestrator.config.digest import config_digest
 from orchestrator.config.on_node_paths import NODE_FOLDER
 from orchestrator.errors import ConfigError, RefusedError
-from orchestrator.subjects.installation.fetch import fetch_config
 from orchestrator.subjects.installation.in_force import (
     describe_difference,
+    fetch_config,
     read_file_in_force,
     record_author,
     refuse_undoing,

@@ -14,9 +14,8 @@ import pytest
 from attrs import evolve
 
 from orchestrator.subjects.installation.parse import ExpectedInstallation, installation_facts
-from orchestrator.subjects.installation.program import _certificate_files, program_digest
+from orchestrator.subjects.installation.program import _certificate_files, program_digest, tag_fits
 from orchestrator.subjects.installation.steps import program_archive
-from orchestrator.subjects.installation.wheels import tag_fits
 from orchestrator.text.output_sections import OutputSections
 from states.planning.plan import build_plan
 from states.subjects.installation.facts import NodePlatform

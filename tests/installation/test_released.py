@@ -15,7 +15,7 @@ from orchestrator.drbd.files import render_resource_file
 from orchestrator.node.records import format_drill_record, format_service_record, parse_node_records
 from orchestrator.run.journal import Journal
 from orchestrator.subjects.history.file import parse_history
-from orchestrator.subjects.witness.parse import witness_facts
+from orchestrator.subjects.witness.driver import witness_facts
 from orchestrator.supervisor.listeners.alerts import load_alert_state
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer

@@ -18,8 +18,8 @@ from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.drbd.adopt.in_force import NodeInForce, NodesInForce
 from orchestrator.drbd.adopt.settle_defaults import settle_defaults
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.layers.profiles import FILE_SERVERS, SERVICE_PROFILE, layer_step_argv
-from orchestrator.layers.step_context import StepContext
 from orchestrator.node.records import format_drill_record, format_service_record, parse_node_records
 from orchestrator.run.journal import Journal
 from orchestrator.subjects.exports.files import SERVER

@@ -121,7 +121,7 @@ class Said:
 def knows_leaking_kernels(program: tuple[str, ...]) -> bool:
     """The checkout of an earlier release would refuse the key `accept_leaking_kernel`."""
     checkouts = (Path(word.removeprefix("PYTHONPATH=")) for word in program if word.startswith("PYTHONPATH="))
-    return all((one / "states/health/leaking_kernels.py").exists() for one in checkouts)
+    return all((one / "states/health/next_kernel.py").exists() for one in checkouts)
 
 
 @define

@@ -13,7 +13,7 @@ from fixtures.lab import LabSpec
 from fixtures.lab.system import wait_until
 from orchestrator.config.share import ShareSection
 from orchestrator.subjects.flusher.files import UNIT
-from orchestrator.subjects.flusher.on_node import places
+from orchestrator.subjects.flusher.on_node import settings
 from tests.lab.cluster import DISK, booted
 from tests.lab.flusher_support import LabNode, install_flusher, mounted_sync, wait_until_fast
 from tests.layers.shares.samba_support import Samba
@@ -57,10 +57,10 @@ class Node:
         wait_until_fast(self.samba, MOUNTS)
         new = self.assert_safe(name=name)
         assert not mounted_sync(self.samba, MOUNTS)
-        assert f"|/srv/files/team/{name}/folder/{new}\n" in self.sh(f"cat {places.SPOOL_FILE}; echo end")
+        assert f"|/srv/files/team/{name}/folder/{new}\n" in self.sh(f"cat {settings.SPOOL_FILE}; echo end")
 
     def wait_for_state(self, text):
-        command = f"cat {places.STATE_FILE} || :"
+        command = f"cat {settings.STATE_FILE} || :"
         assert wait_until(lambda: text in self.sh(command), 60, interval=0.5), self.sh(command)
 
 
@@ -102,8 +102,8 @@ def test_a_second_file_system_is_flushed_too(node):
         "smbcontrol smbd debug 0",
         "smbcontrol all debug '2 auth:5'",
         "smbcontrol $(smbstatus -p | awk '/anna/ {print $1}') debug 0",
-        f"rm {places.LOG_LEVEL_FILE} && smbcontrol smbd reload-config",
-        f"rm {places.SPOOL_FILE}",
+        f"rm {settings.LOG_LEVEL_FILE} && smbcontrol smbd reload-config",
+        f"rm {settings.SPOOL_FILE}",
         f"rm -r {FIRST}/.orchestrate",
         "mv /var/log/samba/log.smbd /var/log/samba/log.smbd.1 && smbcontrol smbd reload-config",
         f"systemctl kill -s KILL {UNIT}",
@@ -141,7 +141,7 @@ def test_a_stopped_flusher_leaves_sync_and_the_audit_log(node):
     node.sh(f"systemctl stop {UNIT}")
     try:
         assert mounted_sync(node.samba, MOUNTS) == list(MOUNTS)
-        assert wait_until(lambda: f"/folder/{node.assert_safe()}" in node.sh(f"tail -n 9 {places.SPOOL_FILE}"), 20)
+        assert wait_until(lambda: f"/folder/{node.assert_safe()}" in node.sh(f"tail -n 9 {settings.SPOOL_FILE}"), 20)
     finally:
         node.sh(f"systemctl start {UNIT}")
 
@@ -165,6 +165,6 @@ def test_a_share_of_the_owner_keeps_sync_on_its_mount(node):
 
 
 def test_only_root_reaches_the_log(node):
-    said = node.sh(f"setpriv --reuid=anna sh -c 'echo forged >>{places.LOG_FILE}' 2>&1 || :")
+    said = node.sh(f"setpriv --reuid=anna sh -c 'echo forged >>{settings.LOG_FILE}' 2>&1 || :")
     assert "Permission denied" in said
     assert node.sh(f"stat -c %s:%a:%u {FIRST}/.orchestrate/flush-*") == "0:600:0"

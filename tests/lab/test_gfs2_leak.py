@@ -7,7 +7,7 @@ import pytest
 
 from fixtures.lab import LabSpec
 from fixtures.lab.unstable_kernel import provide_without_gfs2_leak
-from states.health.leaking_kernels import LEAKING_LINUX
+from states.health.next_kernel import LEAKING_LINUX
 from tests.lab.cluster import N1, booted
 
 pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(900)]

@@ -24,7 +24,7 @@ from orchestrator.subjects.splitbrain.save_blocks import (
     read_victim_extents,
     save_victim_blocks,
 )
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 from tests.bench.saving import share_of_dd
 from tests.lab.cluster import DISK, N1, N2, Cluster
 from tests.lab.saved import SURVIVOR, VICTIM, copy_of, disk_now, gi, has, image_of, on, request, split

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.config import Config
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.layers.node_file import NodeFile, is_package_default_file
 from orchestrator.layers.profiles import (
     MODERN_PROFILE,
@@ -17,10 +18,9 @@ from orchestrator.layers.profiles import (
     layer_step_argv,
     layer_step_scripts,
 )
-from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
 from orchestrator.subjects.fencing.files import quote_fence_agent_option
-from orchestrator.subjects.gfs2.files import render_lvm_conf
+from orchestrator.subjects.gfs2.layers import render_lvm_conf
 from orchestrator.subjects.samba.files import render_samba_conf
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts

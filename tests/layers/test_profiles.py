@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.layers.profiles import MODERN_PROFILE, RHCS_PROFILE, SERVICE_PROFILE, layer_step_argv
-from orchestrator.layers.step_context import StepContext
 from orchestrator.node import steps
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.machines import layer

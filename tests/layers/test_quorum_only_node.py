@@ -11,11 +11,11 @@ from fixtures.situations import node as example
 from orchestrator.config import Config
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import ConfigError
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.layers.profiles import MODERN_PROFILE, expected_stack, layer_step_argv
-from orchestrator.layers.step_context import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import evidence_victim_runs
-from orchestrator.subjects.cluster.files import render_corosync_conf
+from orchestrator.subjects.cluster.layers import render_corosync_conf
 from orchestrator.transport import CommandNotSent, Outcome, TransportFailure
 from states.health.cluster_findings import collect_findings
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.layers.profiles import MODERN_PROFILE, layer_step_argv, layer_step_scripts
-from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.goal import Step

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from fixtures.looks import parse_node_facts
 from orchestrator.config import load
-from orchestrator.drbd import connection_log, events2, kernel_log, lost_bitmap, proc_drbd
+from orchestrator.drbd import connection_log, events2, lost_bitmap, proc_drbd
 from orchestrator.drbd.adopt.node_survey import parse_node_survey
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
@@ -35,7 +35,7 @@ from orchestrator.subjects.splitbrain.node_disk import (
     parse_linear_table,
     parse_mount_list,
 )
-from orchestrator.subjects.verify import look as online_verify
+from orchestrator.subjects.verify import look
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited
 from states.model.consent import RecoveryRecord
@@ -93,7 +93,7 @@ CASES = {
     "events2 --now": Case(lambda text: events2.parse_events2_snapshot(text, ResourceOnNode("n"), "r0"), EVENTS),
     "kernel log": Case(
         lambda text: (
-            kernel_log.last_disconnect_reason(text),
+            connection_log.last_disconnect_reason(text),
             connection_log.parse_connection_log(text),
             lost_bitmap.kib_lost_from_bitmap(text),
         ),
@@ -102,8 +102,8 @@ CASES = {
     "kernel log, lines": Case(lines(classify_log_lines.classify_log_line), LOGS),
     "verify": Case(
         lambda text: (
-            online_verify.parse_verify_result(text, "r0", 1),
-            online_verify.kib_left_to_verify(text, 1, 4000),
+            look.parse_verify_result(text, "r0", 1),
+            look.kib_left_to_verify(text, 1, 4000),
         ),
         (*LOGS, *PROC, *EVENTS),
     ),

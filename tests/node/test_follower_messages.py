@@ -6,7 +6,7 @@ import pytest
 
 from fixtures.situations import HEALTHY
 from orchestrator.drbd.events2 import apply_drbd_event
-from orchestrator.drbd.proc_events import events_from_proc_line, out_of_sync_event
+from orchestrator.drbd.proc_drbd import events_from_proc_line, out_of_sync_event
 from orchestrator.node.follow.classify_log_lines import LogEventKind, classify_log_line
 from orchestrator.node.follow.follower_messages import (
     FollowerMessage,

@@ -8,8 +8,7 @@ import pytest
 
 from orchestrator.layers.profiles import RHCS_PROFILE, SERVICE_PROFILE
 from orchestrator.node import look, steps
-from orchestrator.node.strip_comments import shorten_script
-from orchestrator.text.read_shell_scripts import PACKAGE
+from orchestrator.text.read_shell_scripts import PACKAGE, shorten_script
 
 OF_A_SERVICE = (look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts)
 SCRIPTS = tuple(dict.fromkeys((*OF_A_SERVICE, *RHCS_PROFILE.look_scripts, *RHCS_PROFILE.act_scripts)))

@@ -9,13 +9,12 @@ from functools import cache
 import pytest
 
 from orchestrator.node.follow import node_follower
-from orchestrator.node.strip_comments import strip_shell_comments
-from orchestrator.subjects.fencing.handler_script import join_handler
+from orchestrator.subjects.fencing.arbiter_driver import join_handler
 from orchestrator.subjects.snapshots import view
 from orchestrator.subjects.splitbrain import node_commands_for_saving
 from orchestrator.subjects.versions import take
 from orchestrator.text.node_records import RECORD_PATHS, STATE
-from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
+from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts, strip_shell_comments
 from tests.node.shell_variables_support import variables_by_function
 
 FILES = {str(path.relative_to(PACKAGE)): path.read_text() for path in sorted(PACKAGE.rglob("*.sh"))}

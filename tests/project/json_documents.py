@@ -29,12 +29,11 @@ from orchestrator.config import Config
 from orchestrator.subjects.clients.before_move import OpenFiles
 from orchestrator.subjects.fencing import command as fence
 from orchestrator.subjects.rhcs.migrate_command import show_migration
-from orchestrator.subjects.splitbrain.archives_command import show
-from orchestrator.subjects.splitbrain.assessment_json import assessment_as_json as assessment_document
-from orchestrator.subjects.splitbrain.extract_command import extract
+from orchestrator.subjects.splitbrain.archives_command import extract, show
+from orchestrator.subjects.splitbrain.assess import assessment_as_json as assessment_document
 from orchestrator.subjects.splitbrain.file_changes import FileChange, FileChangeKind, FileReport
 from orchestrator.subjects.splitbrain.file_tree import FileEntry
-from orchestrator.subjects.up_down import move_command as move
+from orchestrator.subjects.up_down import move_command
 from orchestrator.subjects.up_down.command import print_run_outcome
 from orchestrator.subjects.verify.command import verify_result_to_json as verify_document
 from orchestrator.subjects.verify.look import VerifyLogResult
@@ -131,11 +130,11 @@ def _moved(config: Config) -> Any:
         return facts_of(config), OpenFiles()
 
     with (
-        mock.patch.object(move, "_look_before_move", look),
-        mock.patch.object(move, "move_service", return_value=(GoalReached(), facts_of(config), 0)),
-        mock.patch.object(move, "warn_of_differences", return_value=[]),
+        mock.patch.object(move_command, "_look_before_move", look),
+        mock.patch.object(move_command, "move_service", return_value=(GoalReached(), facts_of(config), 0)),
+        mock.patch.object(move_command, "warn_of_differences", return_value=[]),
     ):
-        return json.loads(_typed(move.move, "files", "--json", config=config.path, log=None))
+        return json.loads(_typed(move_command.move, "files", "--json", config=config.path, log=None))
 
 
 def _assessed(name: str) -> dict[str, Any]:

@@ -15,13 +15,10 @@ from attrs import NOTHING, fields, frozen
 
 from orchestrator import __version__, config
 from orchestrator.cli import COMMANDS, cli
-from orchestrator.config import service as service_config
-from orchestrator.config import stack_sections as stack_config
-from orchestrator.config import supervise as supervise_config
+from orchestrator.config import service, stack_sections, supervise
 from orchestrator.config.domain import DomainSection
 from orchestrator.config.export import ExportSection
-from orchestrator.config.key_descriptions import describe_section
-from orchestrator.config.section_introspection import section_classes_by_heading
+from orchestrator.config.section_introspection import describe_section, section_classes_by_heading
 from orchestrator.config.share import ShareSection
 from orchestrator.text.node_parts import NODE_PARTS
 from orchestrator.text.write_toml import toml_value
@@ -44,19 +41,19 @@ SECTIONS = {
     config.ResourceSection: "[resource.NAME]",
     config.ResyncSection: "[resource.NAME.resync]",
     config.VolumeSection: "[resource.NAME.volume.N]",
-    supervise_config.SuperviseSection: "[supervise]",
-    supervise_config.AlertsSection: "[supervise.alerts]",
-    stack_config.FenceSection: "[node.NAME.fence]",
-    stack_config.CorosyncSection: "[corosync]",
-    supervise_config.NamesSection: "[supervise.names]",
-    supervise_config.PageSection: "[supervise.page]",
-    stack_config.FilesystemSection: "[filesystem.NAME]",
+    supervise.SuperviseSection: "[supervise]",
+    supervise.AlertsSection: "[supervise.alerts]",
+    stack_sections.FenceSection: "[node.NAME.fence]",
+    stack_sections.CorosyncSection: "[corosync]",
+    supervise.NamesSection: "[supervise.names]",
+    supervise.PageSection: "[supervise.page]",
+    stack_sections.FilesystemSection: "[filesystem.NAME]",
     ShareSection: "[share.NAME]",
-    stack_config.SambaSection: "[samba]",
+    stack_sections.SambaSection: "[samba]",
     DomainSection: "[domain]",
     ExportSection: "[export.NAME]",
-    stack_config.NfsSection: "[nfs]",
-    service_config.ServiceSection: "[service.NAME]",
+    stack_sections.NfsSection: "[nfs]",
+    service.ServiceSection: "[service.NAME]",
 }
 SOURCES = [path for room in ("states", "orchestrator", "fixtures/lab") for path in sorted((ROOT / room).rglob("*.py"))]
 LIST_OF_KEYS = re.compile(r"(^<!-- keys: .*? -->\n)(.*)", re.MULTILINE | re.DOTALL)

@@ -140,9 +140,9 @@ BUILD_COMMANDS = {
     # streams of lines
     "orchestrator.node.follow.event_streams",
     "orchestrator.node.follow.node_follower",
-    "orchestrator.supervisor.quick_checks",
+    "orchestrator.supervisor.service_checker",
     # they make a command now, and send it later or several times
-    "orchestrator.subjects.history.on_nodes",
+    "orchestrator.subjects.history.file",
     "orchestrator.subjects.splitbrain.node_commands_for_saving",
     "orchestrator.supervisor.reboot_notes",
 }

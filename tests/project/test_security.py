@@ -14,7 +14,7 @@ from orchestrator.cli.invocation import open_invocation
 from orchestrator.logs import write_traceback_file
 from orchestrator.node.script_runner import parse_node_reply
 from orchestrator.probes.set_up import world_readable_findings
-from orchestrator.ssh.line_splitter import LineSplitter
+from orchestrator.ssh.session import LineSplitter
 from orchestrator.subjects.splitbrain.saved_files import SavedFiles, extract_all_files
 from orchestrator.text.sanitize import decode_and_sanitize, sanitize_text
 from orchestrator.transport import CommandExited, CommandNotSent, OutcomeUnknown, TransportFailure

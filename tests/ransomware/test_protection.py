@@ -12,7 +12,7 @@ from attrs import evolve
 
 from orchestrator.config.versions import VersionsSection
 from orchestrator.subjects.audit.events import FileAction, FileEvent
-from orchestrator.subjects.ransomware import enforcer, places, protection, version_check
+from orchestrator.subjects.ransomware import enforcer, protection, records, version_check
 from orchestrator.subjects.ransomware.compare import damage_up_to_alarm
 from orchestrator.subjects.ransomware.protection import Protection
 from orchestrator.subjects.ransomware.records import delivery_script, read_incidents
@@ -21,14 +21,21 @@ from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.background import BackgroundWork
 from orchestrator.subjects.versions.places import version_folder
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
-from orchestrator.text.utc_time import format_utc
+from orchestrator.text.durations import format_utc
 from states.model.problem import Severity
-from states.model.when_full import WhenFull
-from states.subjects.ransomware.incident import Client, RansomwareIncident, Touch, kept_versions, merge_incidents
-from states.subjects.ransomware.mass_change import MARKED_SECONDS, MassChange, marked_versions
+from states.subjects.ransomware.incident import (
+    MARKED_SECONDS,
+    Client,
+    MassChange,
+    RansomwareIncident,
+    Touch,
+    kept_versions,
+    marked_versions,
+    merge_incidents,
+)
 from states.subjects.ransomware.problems import ransomware_problem
 from states.subjects.versions.problems import GuardReport, NamedPool, marked_version_problem
-from states.subjects.versions.room import PoolLevel, PoolUse, Snapshots, choose_guard_action
+from states.subjects.versions.room import PoolLevel, PoolUse, Snapshots, WhenFull, choose_guard_action
 from tests.ransomware.files_support import BOB, Office, overwrite
 
 INCIDENT = RansomwareIncident("1", 2000.0, 1500.0, "nas01", BOB, 20, ("files/a'b\n.txt",), (Touch(1500.0, "files/a"),))
@@ -59,30 +66,30 @@ def deliver(guard, incident):
 
 
 def share_file(own=None, folder="RUN_FOLDER"):
-    return places.share_file(getattr(places, folder), own)
+    return records.share_file(getattr(records, folder), own)
 
 
 def test_a_lock_out_repeats_the_owners_lists_outlasts_a_restart_and_ends_by_a_decision(guard):
     guard.raise_incident(1500.0, ["files/a"], BOB)
     assert 'invalid users = root "bob"\n' in share_file().read_text()
     assert 'invalid users = @temps "bob"\n' in share_file("@temps", "FOLDER").read_text()
-    assert (places.UNDECIDED_FILE.exists(), protection.run_on_peer.call_count) == (True, 1)
+    assert (records.UNDECIDED_FILE.exists(), protection.run_on_peer.call_count) == (True, 1)
     (incident,) = Protection(guard.settings, "nas01").incidents
     deliver(guard, evolve(incident, restored_at=time.time()))
-    assert (places.UNDECIDED_FILE.exists(), "bob" in share_file().read_text()) == (False, True)
+    assert (records.UNDECIDED_FILE.exists(), "bob" in share_file().read_text()) == (False, True)
     at_reload = []
     enforcer.run.side_effect = lambda *_: at_reload.append(share_file().read_text())
     deliver(guard, evolve(incident, ended_at=time.time()))
     deliver(guard, incident)  # from a node that was off
     assert [text.partition("\n")[0] for text in at_reload] == ["invalid users = root"]
-    left = (path for folder in places.lock_out_folders() for path in folder.rglob("*.conf"))
-    assert not any((places.STANDING_FILE.exists(), *left, *places.INBOX_DIR.iterdir()))
+    left = (path for folder in records.lock_out_folders() for path in folder.rglob("*.conf"))
+    assert not any((records.STANDING_FILE.exists(), *left, *records.INBOX_DIR.iterdir()))
 
 
 def test_of_guests_only_the_machine_is_stopped(guard):
     deliver(guard, evolve(INCIDENT, client=Client("nobody", "10.0.0.9", is_known=False)))
     assert "nobody" not in share_file().read_text()
-    assert places.machine_file(places.RUN_FOLDER, "10.0.0.9").read_text().startswith("read only = yes")
+    assert records.machine_file(records.RUN_FOLDER, "10.0.0.9").read_text().startswith("read only = yes")
 
 
 def test_a_lock_out_counts_only_when_samba_has_taken_it(guard):
@@ -179,7 +186,7 @@ def test_an_incident_that_ends_without_a_restore_leaves_its_version_marked():
 
 def test_a_damaged_record_is_skipped(guard):
     deliver(guard, INCIDENT)
-    (places.INCIDENTS_DIR / "2").write_text('{"name": ')
+    (records.INCIDENTS_DIR / "2").write_text('{"name": ')
     assert read_incidents() == [INCIDENT]
 
 

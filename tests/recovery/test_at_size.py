@@ -17,8 +17,7 @@ from orchestrator.subjects.splitbrain.archive import Archive
 from orchestrator.subjects.splitbrain.archive_room import ArchiveRoom, refuse_if_archives_do_not_fit
 from orchestrator.subjects.splitbrain.extents import Extents
 from orchestrator.subjects.splitbrain.file_changes import FileChange, FileChangeKind, FileReport
-from orchestrator.subjects.splitbrain.file_layout import PIECE, sectors_that_may_differ
-from orchestrator.subjects.splitbrain.file_tree import FileEntry
+from orchestrator.subjects.splitbrain.file_tree import PIECE, FileEntry, sectors_that_may_differ
 from orchestrator.subjects.splitbrain.file_tree_parser import FilefragParser
 from orchestrator.subjects.splitbrain.restore_image import restore_victim_image
 from orchestrator.subjects.splitbrain.saved_files import (

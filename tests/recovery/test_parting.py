@@ -2,10 +2,10 @@
 
 from attrs import evolve
 
+from orchestrator.subjects.splitbrain.compare_files import blocks_changed_since_parting
 from orchestrator.subjects.splitbrain.extents import Extents
 from orchestrator.subjects.splitbrain.file_changes import FileReport, NodeFileTree, classify_file_changes
 from orchestrator.subjects.splitbrain.file_tree import FileEntry, FileTree
-from orchestrator.subjects.splitbrain.parting import blocks_changed_since_parting
 
 
 def file(path, number, ctime):

@@ -13,7 +13,7 @@ from attrs import evolve
 from fixtures.situations import WANTED, pair
 from orchestrator.errors import StepFailedError
 from orchestrator.run.journal import Record
-from orchestrator.subjects.splitbrain.assessment_json import assessment_as_json
+from orchestrator.subjects.splitbrain.assess import assessment_as_json
 from orchestrator.subjects.splitbrain.report import (
     REASON_HUMAN_CHOSE,
     REASON_NOTHING_CHANGED,

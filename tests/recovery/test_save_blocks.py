@@ -16,7 +16,7 @@ from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.subjects.splitbrain import archive
 from orchestrator.subjects.splitbrain.archive import Archive, SaveFailedError
 from orchestrator.subjects.splitbrain.extents import Extents
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 from tests.recovery.archive_support import cut
 from tests.support.two_nodes import PROC, SURVIVOR, VICTIM, Here, two_nodes
 

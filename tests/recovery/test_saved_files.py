@@ -16,7 +16,7 @@ from click.testing import CliRunner
 
 from orchestrator.errors import StepFailedError
 from orchestrator.subjects.splitbrain import node_disk, saved_files
-from orchestrator.subjects.splitbrain.extract_command import extract
+from orchestrator.subjects.splitbrain.archives_command import extract
 from orchestrator.subjects.splitbrain.file_tree_parser import gunzip
 from orchestrator.subjects.splitbrain.saved_files import (
     FILE_LIST_NAME,

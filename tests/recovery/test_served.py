@@ -2,7 +2,7 @@
 
 import pytest
 
-from orchestrator.subjects.splitbrain.served import describe_served
+from orchestrator.subjects.splitbrain.print_plan import describe_served
 from states.model.state_enums import Layer
 from tests.support.stack_cluster import FENCED, ONE, SERVICE, facts_of, goal_of, loaded, with_layer
 

@@ -9,7 +9,7 @@ from attrs import evolve
 from fixtures.rules import step_violation
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.errors import RefusedError
-from orchestrator.layers.step_context import StepContext
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.node.steps import step_shell_command
 from orchestrator.subjects.splitbrain.assess import assess_chosen_pair, assess_resources
 from orchestrator.subjects.splitbrain.victim_saver import build_save_request

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from fixtures.situations import HERE, NAMES, load
-from orchestrator.subjects.splitbrain.assessment_json import assessment_as_json, identifiers_from_json
+from orchestrator.subjects.splitbrain.assess import assessment_as_json, identifiers_from_json
 from states.model.consent import Consent, RecoveryRecord
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.generation_identifiers import Identifiers

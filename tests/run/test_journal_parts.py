@@ -28,7 +28,7 @@ from orchestrator.run.journal import (
     unfinished_steps,
 )
 from orchestrator.subjects.splitbrain.report import records_since_consent, unreported_recovery
-from orchestrator.subjects.verify.results import VerifyResultReader
+from orchestrator.subjects.verify.records import VerifyResultReader
 from orchestrator.supervisor.supervisor import (
     SUPERVISOR_SUFFIX,
     alarms_from_journal,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import anyio
 import pytest
 
-from orchestrator.run.coalesced_node_probes import SharedLooks
+from orchestrator.run.step_executor import SharedLooks
 
 
 class Slow:

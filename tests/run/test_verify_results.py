@@ -17,7 +17,7 @@ from orchestrator.config import ClusterSection, Config, NodeSection
 from orchestrator.probes.all_probes import PROBES
 from orchestrator.probes.probe import Question
 from orchestrator.run.journal import Journal
-from orchestrator.subjects.verify.results import VerifyResultReader
+from orchestrator.subjects.verify.records import VerifyResultReader
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.metrics import MetricCollector, PublishedSnapshot, add_snapshot_samples
 from orchestrator.supervisor.listeners.prometheus_format import render_families

@@ -13,9 +13,8 @@ from fixtures.handshake.logged_handshakes import parse_handshakes
 from fixtures.sim.drbd import kernel, text, text_show
 from fixtures.sim.drbd.text import Names
 from fixtures.sim.drbd.values import Half, Meta
-from orchestrator.drbd.connection_log import LoggedHandshakeOutcome
+from orchestrator.drbd.connection_log import LoggedHandshakeOutcome, last_disconnect_reason
 from orchestrator.drbd.events2 import parse_events2_line
-from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import DrbdGeneration
 from states.model.generation_identifiers import Identifiers

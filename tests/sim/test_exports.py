@@ -10,7 +10,7 @@ from orchestrator.config.export import ExportSection
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.subjects.exports.files import EXPORTS
-from orchestrator.subjects.exports.leftovers import remove_leftover_exports
+from orchestrator.subjects.exports.layers import remove_leftover_exports
 from tests.sim.service_support import ONE, OTHER, on, served
 
 

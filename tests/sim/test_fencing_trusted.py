@@ -19,7 +19,7 @@ from orchestrator.run.fencing import acknowledge_node_off, fence_node
 from orchestrator.run.journal import read_records
 from orchestrator.subjects.fencing import command as fence
 from orchestrator.subjects.fencing.files import FENCE_FOLDER
-from orchestrator.subjects.history.on_nodes import read_history_on_node
+from orchestrator.subjects.history.file import read_history_on_node
 from orchestrator.supervisor.repair import STATE_CHANGED_EXIT_CODE, RepairStepReporter
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from states.model.goal import RunLedger, Step

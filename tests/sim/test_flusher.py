@@ -10,7 +10,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.probe import Question
 from orchestrator.subjects.flusher.files import FOLDER, UNIT_PATH
 from orchestrator.subjects.flusher.install import install_flushers
-from orchestrator.subjects.flusher.on_node.places import STATE_FILE
+from orchestrator.subjects.flusher.on_node.settings import STATE_FILE
 from orchestrator.subjects.flusher.probe import PROBES
 
 

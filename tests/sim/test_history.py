@@ -16,13 +16,12 @@ from fixtures.sim.layers.service.serving import UNITS, service_config, with_fenc
 from fixtures.sim.layers.stage import WHERE, play
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
-from orchestrator.config.health_check_section import CheckSection
+from orchestrator.config.service import CheckSection
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command
-from orchestrator.subjects.history.file import read_history
-from orchestrator.subjects.history.on_nodes import FOLDER
+from orchestrator.subjects.history.file import FOLDER, read_history
 from orchestrator.subjects.history.standby import READ_SECONDS, StandbyHistory
 from orchestrator.supervisor.lead import LeadWaiter
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker

@@ -11,7 +11,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.on_nodes.guard import GUARD_UNIT
 from fixtures.sim.on_nodes.logins import AUTHORIZED_KEYS
 from orchestrator.config.on_node_paths import NODE_UNIT
-from orchestrator.subjects.witness import device
+from orchestrator.subjects.witness import files as device
 from orchestrator.subjects.witness.guard import Guard
 from states.model.state_enums import DiskState
 from tests.support.on_nodes_stories import alarms, half, leaders, record, repair, serves, shots, tell, throughout, until

@@ -14,7 +14,7 @@ from fixtures.sim.layers.stage import stack_config
 from fixtures.sim.seeds import config_for
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.probes.drbd_settings import settings_of
+from orchestrator.probes.upkeep import settings_of
 from states.health.risky_settings import RISKS, risky_setting_findings
 from states.model.facts import DrbdGeneration
 

@@ -12,7 +12,7 @@ from fixtures.handshake.cases import HERE, Case, captured, load
 from fixtures.handshake.live import KEPT, recorded
 from fixtures.handshake.logged_handshakes import parse_handshakes
 from fixtures.sim.drbd.handshake import Decision, Greeting, Move, greet, meet
-from orchestrator.drbd.kernel_log import last_disconnect_reason
+from orchestrator.drbd.connection_log import last_disconnect_reason
 from states.handshake import HandshakeVerdict
 from states.model.generation_identifiers import Identifiers
 from states.model.state_enums import ConnectionState, DiskState, Role

@@ -21,7 +21,7 @@ from orchestrator.errors import RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
-from orchestrator.subjects.splitbrain.cancel_victim_choice import withdraw_victim
+from orchestrator.subjects.splitbrain.discard_consent import withdraw_victim
 
 
 def taken_back(name: str, folder: Path, *, run_first: bool) -> tuple[list[tuple[str, ...]], list[Said], Oracles]:

@@ -5,9 +5,8 @@ import subprocess
 import pytest
 from attrs import evolve
 
-from orchestrator.subjects.speed import parse
+from orchestrator.subjects.speed import measure
 from orchestrator.subjects.speed.measure import SCRIPT
-from states.subjects.speed.expectation import describe_slow_disks
 from states.subjects.speed.limits import (
     FASTER_DISKS,
     MEND_LINK,
@@ -17,6 +16,7 @@ from states.subjects.speed.limits import (
     Limit,
     Load,
     Packets,
+    describe_slow_disks,
     judge,
 )
 
@@ -70,7 +70,7 @@ def test_lost_packets_are_named(measured, packets, limit, is_named):
 def test_a_packet_that_has_arrived_twice_was_not_lost():
     before = " bytes_retrans:900 data_segs_out:100 retrans:0/2\n data_segs_out:50\n"
     after = " bytes_retrans:9000 data_segs_out:500 retrans:1/12 dsack_dups:3\n data_segs_out:250 retrans:0/1\n"
-    assert parse.count_packets([(before, after), (after, before), ("", "")]) == Packets(600, 8)
+    assert measure.count_packets([(before, after), (after, before), ("", "")]) == Packets(600, 8)
 
 
 def test_only_slow_disks_are_described_by_the_slower_one():
@@ -85,15 +85,15 @@ def test_only_slow_disks_are_described_by_the_slower_one():
 
 def test_counters_that_wrap_or_lack_flushes():
     before, after = (f"disk sda  1 2 3 4 5 6 7 8 0 {busy} 11\n" for busy in ((1 << 32) - 500, 1500))
-    (work,) = parse.disk_work("a", before, after)
+    (work,) = measure.disk_work("a", before, after)
     assert (work.busy_seconds, work.flush_ms) == (2.0, None)
 
 
 def test_the_link_is_not_blamed_while_the_other_node_takes_no_data():
     acks = "bytes_acked:90 segs_out:9 busy:9000ms\n"
     before, after = "bytes_acked:100 busy:100ms\n", "bytes_acked:9999 busy:4100ms rwnd_limited:3000ms(73.2%)\n"
-    assert parse.sending_seconds(acks + before, acks + after) == 1.0
-    assert parse.sending_seconds(after, before) is parse.sending_seconds("", "sh: ss: not found") is None
+    assert measure.sending_seconds(acks + before, acks + after) == 1.0
+    assert measure.sending_seconds(after, before) is measure.sending_seconds("", "sh: ss: not found") is None
 
 
 def write(folder, stand_in="mountpoint() { :; }"):
@@ -102,7 +102,7 @@ def write(folder, stand_in="mountpoint() { :; }"):
 
 
 def test_the_writes_leave_no_file(tmp_path):
-    written = parse.parse_dd(write(tmp_path).stdout)
+    written = measure.parse_dd(write(tmp_path).stdout)
     assert (written.blocks, written.total_bytes, list(tmp_path.iterdir())) == (3, 12288, [])
 
 

@@ -10,7 +10,7 @@ import anyio
 import pytest
 
 from fixtures.sshd import Sshd
-from orchestrator.ssh.line_splitter import MAX_LINE_BYTES, LineSplitter
+from orchestrator.ssh.session import MAX_LINE_BYTES, LineSplitter
 from orchestrator.transport import CommandExited, CommandNotSent, OutcomeUnknown, TransportFailure
 from tests.ssh.helpers import PATIENT, QUICK, UNHURRIED, left, sh, transport, until
 

@@ -18,7 +18,7 @@ from attrs import evolve
 
 from fixtures.sshd import Sshd, stand_still
 from orchestrator.remote_command import Command, CommandEffect, builtin_command
-from orchestrator.ssh import SshTransport, shell_reuse
+from orchestrator.ssh import SshTransport, reusable_shell
 from orchestrator.ssh.reusable_shell import PRELUDE, ReusableShell, Stream, can_run_in_shell, encode_shell_command
 from orchestrator.transport import (
     CommandExited,
@@ -48,7 +48,7 @@ SCRIPTS = (
 @pytest.fixture(params=["exec /bin/sh", "exec bash --posix"], ids=["sh", "bash"])
 def far_shell(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     words: str = request.param
-    monkeypatch.setattr(shell_reuse, "START", words)
+    monkeypatch.setattr(reusable_shell, "START", words)
     return words
 
 

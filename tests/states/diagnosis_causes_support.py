@@ -3,8 +3,7 @@
 from attrs import evolve
 
 from fixtures.situations import ATTACHED, DOWN, NAMES, WANTED, pair
-from orchestrator.drbd.connection_log import parse_connection_log
-from orchestrator.drbd.kernel_log import last_disconnect_reason
+from orchestrator.drbd.connection_log import last_disconnect_reason, parse_connection_log
 from states.diagnosis import Cause
 from states.model.facts import LayerFact
 from states.model.resource_on_node import DefinitionFact

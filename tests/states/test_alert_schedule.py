@@ -11,8 +11,7 @@ from hypothesis import strategies as st
 from states.health.problem_kinds import SPLIT_BRAIN, alarm_from_record, alarm_to_record
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.resync_estimate import format_time_left
-from states.subjects.versions.problems import VERSIONS_LOST, GuardReport, version_problems
-from states.subjects.versions.reach import reach_problem
+from states.subjects.versions.problems import VERSIONS_LOST, GuardReport, reach_problem, version_problems
 from states.watch.alert_schedule import (
     CLEAR_DELAY_SECONDS,
     ActiveAlarm,

@@ -6,8 +6,8 @@ import pytest
 from attrs import evolve
 
 from orchestrator.node.script_runner import parse_node_reply
-from orchestrator.supervisor.observe.address_silence import AddressSilenceDetector
 from orchestrator.supervisor.observe.signs_of_life import SignsOfLife
+from orchestrator.supervisor.observe.stalls import AddressSilenceDetector
 from orchestrator.transport import CommandExited, CommandNotSent, TransportFailure
 from states.health.assessment import Assessment
 from states.model.problem import Severity

@@ -9,7 +9,7 @@ from fixtures.situations import HEALTHY, NAMES, WANTED
 from orchestrator.documentation_search import read_manual_pages, search_manual
 from orchestrator.drbd.connection_log import parse_connection_log
 from orchestrator.drbd.look import ExpectedResource
-from orchestrator.drbd.stalled_resync import is_resync_stalled
+from orchestrator.drbd.proc_drbd import is_resync_stalled
 from states.diagnosis import Cause, diagnose
 from states.health.cluster_findings import collect_findings
 from states.machines.resource import worst_pair

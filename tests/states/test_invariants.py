@@ -33,7 +33,7 @@ from states.planning.plan import build_plan
 from states.rules import invariants, jobs
 from states.rules.invariants import RULES
 from states.rules.rule_context_and_violation import RuleContext
-from states.subjects.fencing import ticket_rules
+from states.subjects.fencing import tickets
 from states.subjects.fencing.steps import FENCE_PEER
 from states.subjects.growth import rules as size_rules
 from states.subjects.splitbrain.steps import DISCARD
@@ -556,7 +556,7 @@ def test_every_rule_is_asked_about_here() -> None:
     elsewhere.add("new-disk-new-metadata")  # tests/states/test_doubted_disks.py
     elsewhere |= {rule.name for rule in jobs.RULES}  # tests/jobs
     elsewhere.add("primary-first")  # tests/recovery/test_three_copies.py
-    elsewhere |= {rule.name for rule in ticket_rules.RULES}  # tests/states/test_on_nodes.py
+    elsewhere |= {rule.name for rule in tickets.RULES}  # tests/states/test_on_nodes.py
     elsewhere |= {rule.name for rule in witness_rules.RULES}  # tests/witness/test_decisions.py
     elsewhere |= {rule.name for rule in size_rules.RULES}  # tests/sim/test_routine_work.py
     elsewhere |= {rule.name for rule in upgrade_rules.RULES}  # tests/sim/test_drbd_9_upgrade.py

@@ -19,7 +19,7 @@ from states.model.layer_names import (
 from states.model.problem import LayerOnNode
 from states.model.profiles import PROFILES
 from states.model.state_enums import Direction, Layer
-from states.subjects.history.recorded_step import read_step_key
+from states.subjects.history.records import read_step_key
 
 OWN_WORDS = re.compile(r"\b(ticket|round|sealed|formatted|sides?|claim|layers?)\b")
 

@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import NAMES
-from orchestrator.drbd.stalled_resync import is_resync_stalled, parse_resync_rate
+from orchestrator.drbd.proc_drbd import is_resync_stalled, parse_resync_rate
 from orchestrator.render.progress_screen import ProgressScreen
 from states.machines.machine_health import healthy_resources_and_layers
 from states.model.goal import RunLedger, RunState, Waiting
@@ -16,7 +16,7 @@ from states.model.state_enums import DiskState, Layer, ReplicationState
 from states.planning.decide import decide
 from states.planning.during_resync import is_only_resync_left
 from states.planning.plan import build_plan
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 from tests.states.on_nodes_support import CASES, GOAL, SERVING, bare, changed
 
 ONE, OTHER = NAMES

@@ -21,7 +21,7 @@ from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.repair.plan import FLAPPING, RepairPolicies
 from states.rules.invariants import find_step_violation
-from states.subjects.fencing.by_hand import BY_HAND
+from states.subjects.fencing.arbiter import BY_HAND
 from states.subjects.installation.facts import Installation, Installed
 from states.subjects.installation.leadership import is_lead_free, leader_to_replace, supervisor_status_of_nodes
 from states.watch.look_ahead import outdates_look, standby_after_loss

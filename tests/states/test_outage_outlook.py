@@ -6,15 +6,19 @@ from attrs import evolve
 from fixtures.situations import changed_side
 from states.health.assessment import Assessment
 from states.health.problem_kinds import NOT_SERVED
-from states.health.take_over_alarms import lost_node_and_successor, soften_alarms_during_take_over, wait_for_take_over
+from states.health.take_over_readiness import (
+    lost_node_and_successor,
+    soften_alarms_during_take_over,
+    wait_for_take_over,
+)
 from states.health.what_if import Forecaster
 from states.model.facts import LayerFact
 from states.model.problem import ClientsOf, Problem
 from states.model.state_enums import Layer, Node
 from states.planning.repair.plan import RepairPolicies
 from states.watch.alarm_timing import TAKE_OVER_SECONDS, soften_for_onlooker
+from states.watch.cluster_health import outage_outlook
 from states.watch.cluster_snapshot import ClusterSnapshot, StateTransition
-from states.watch.outage_outlook import outage_outlook
 from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, installed, lost, with_tickets
 
 LOST = lost(with_tickets(installed(SERVING)), ONE)

@@ -25,10 +25,9 @@ from states.model.problem import ClientsOf, LayerOnNode, Problem
 from states.model.state_enums import Direction
 from states.planning.decide import decide
 from states.planning.repair.plan import RepairPolicies, SupervisorDecision
-from states.subjects.history.recorded_step import read_step_key
+from states.subjects.history.records import read_step_key
 from states.subjects.witness.arbiter import WITNESS
-from states.watch.alarm_timing import OUTAGE_SECONDS, RECONNECT_SECONDS, AlarmTimer, Moment
-from states.watch.planned_reboot import SETTLE_SECONDS
+from states.watch.alarm_timing import OUTAGE_SECONDS, RECONNECT_SECONDS, SETTLE_SECONDS, AlarmTimer, Moment
 
 RESOURCE_FILE = "resource r0 { }"
 

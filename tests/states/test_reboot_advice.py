@@ -8,7 +8,7 @@ from orchestrator.subjects.shares.trial import find_refusing_shares
 from states.model.facts import LayerFact
 from states.model.remedy import ManualTaskKind
 from states.model.state_enums import DiskState, Layer, ReplicationState
-from states.planning.reboot_advice import advice_if_only_a_reboot_helps
+from states.planning.waiting_advice import advice_if_only_a_reboot_helps
 from tests.layers.ctdb.pair_support import with_ctdb
 from tests.support.stack_cluster import ONE, OTHER, facts_of, goal_of, loaded, with_side
 

@@ -13,8 +13,7 @@ from states.model.goal import RunLedger
 from states.model.problem import Problem, Severity
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskState, ReplicationState, Role
-from states.watch.resync_progress import ResyncProgress
-from states.watch.resync_stall import SYMPTOM_GRACE_SECONDS, StallSymptom, StallTracker, stall_symptoms
+from states.watch.resync_stall import SYMPTOM_GRACE_SECONDS, ResyncProgress, StallSymptom, StallTracker, stall_symptoms
 
 R = ReplicationState
 

@@ -3,7 +3,7 @@
 from states.model.goal import Step
 from states.model.profiles import PROFILES
 from states.model.step_kinds import Action
-from states.planning.stages import stage_of
+from states.planning.plan_summary import stage_of
 from states.subjects.fencing.steps import FENCE_PEER
 from states.subjects.growth.steps import WIPE
 

@@ -10,7 +10,7 @@ from attrs import evolve
 from fixtures.situations import WANTED
 from orchestrator.drbd.connection_log import parse_connection_log
 from orchestrator.errors import RefusedError
-from orchestrator.run.run_outcome import RunOutcome
+from orchestrator.run.progress_listener import RunOutcome
 from orchestrator.subjects.up_down.introduction import Introduction
 from states.health.cluster_findings import collect_findings
 from states.model.copy_age import last_primary_nodes

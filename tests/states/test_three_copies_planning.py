@@ -10,7 +10,7 @@ from fixtures.rules import step_violation
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.look import refresh_resync_counters
 from orchestrator.errors import ConfigError
-from orchestrator.layers.step_context import StepContext
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node.steps import step_shell_command
 from orchestrator.run.state_change_tracker import MoveTracker

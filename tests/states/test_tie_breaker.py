@@ -23,7 +23,7 @@ from states.model.goal import GoalReached, ReadySteps, RefusalKind, Refused, Run
 from states.model.state_enums import ConnectionState, Direction, Node, Resource
 from states.model.step_kinds import Action
 from states.planning.plan import build_plan
-from states.subjects.quorum.steps import TIE, UNTIE
+from states.subjects.quorum.table import TIE, UNTIE
 from tests.states.tie_breaker_support import NAMES, ONE, OTHER, THIRD, config, says, seen, steps
 
 __all__ = ["config"]  # fixtures

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from states.model.state_enums import Layer
-from states.planning.unfinished_work_summary import describe_unfinished_work
+from states.planning.plan_summary import describe_unfinished_work
 from tests.support.stack_cluster import ONE, OTHER, away, facts_of, goal_of, loaded, with_layer
 
 

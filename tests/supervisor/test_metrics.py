@@ -12,7 +12,7 @@ import pytest
 from attrs import evolve
 from prometheus_client.parser import text_string_to_metric_families
 
-from orchestrator.subjects.smart.figures import disk_figures
+from orchestrator.subjects.smart.probe import disk_figures
 from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, MetricsListener, SnapshotBoard
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.running_config import RecordsOnNode
@@ -20,7 +20,7 @@ from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Re
 from states.subjects.smart.facts import Array, Disk, NodeDisks, Smart
 from states.subjects.verify.rules import VerifyResult
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad, StateMachineStatus
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot
 from tests.support.stack_cluster import ONE, OTHER, away, facts_of, with_layer, with_side
 

@@ -16,7 +16,7 @@ import trio.testing
 from attrs import evolve
 
 from fixtures.sim.on_nodes.stack import on_nodes_config
-from orchestrator.supervisor import quick_checks, service_checker
+from orchestrator.supervisor import service_checker
 from orchestrator.transport import CommandExited
 from states.model.service_checks import CheckOutcome, CheckReply, CheckRound
 from tests.states.on_nodes_support import GOAL, SERVING
@@ -44,7 +44,7 @@ class Pair:
     async def stream_lines(self, command):
         async def lines():
             while self.has_bash:
-                await anyio.sleep(quick_checks.PING_SECONDS)
+                await anyio.sleep(service_checker.PING_SECONDS)
                 if self.pings:
                     yield "answered"
 
@@ -124,7 +124,7 @@ def test_a_url_or_a_node_without_bash_keeps_the_full_rounds():
 def test_the_shell_prints_a_line_only_if_each_port_answers():
     with socket.create_server(("127.0.0.1", 0)) as server:
         call = f"keep_asking 0.2 127.0.0.1 {server.getsockname()[1]} '\\x00\\x01'"
-        argv = ["timeout", "60", "bash", "-c", f"{quick_checks.SCRIPT}\n{call}"]
+        argv = ["timeout", "60", "bash", "-c", f"{service_checker.SCRIPT}\n{call}"]
         server.settimeout(30)
         with subprocess.Popen(argv, stdout=subprocess.PIPE) as shell:
             for answer in (b"", b"\x00\x80", b""):

@@ -9,9 +9,9 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from orchestrator.supervisor.listeners import shared_alert_state
+from orchestrator.supervisor.listeners import leader_alerts
 from orchestrator.supervisor.listeners.alerts import AlertListener, load_alert_state, load_standing_alarms
-from orchestrator.supervisor.listeners.shared_alert_state import SharedAlertState
+from orchestrator.supervisor.listeners.leader_alerts import SharedAlertState
 from orchestrator.transport import CommandExited
 from states.health import problem_kinds
 from states.health.problem_kinds import SPLIT_BRAIN
@@ -87,5 +87,5 @@ def test_a_file_from_an_earlier_turn_replaces_no_newer_list(tmp_path, lists, bus
 
 
 def test_nor_does_a_file_that_cannot_be_replaced(tmp_path, monkeypatch):
-    monkeypatch.setattr(shared_alert_state, "write_atomically", Mock(side_effect=OSError("no space")))
+    monkeypatch.setattr(leader_alerts, "write_atomically", Mock(side_effect=OSError("no space")))
     assert lists_after_leading(tmp_path / "file", (b"57\nnew", b"57\nnew")) == {b"57\nnew"}

@@ -8,9 +8,8 @@ from attrs import evolve
 
 from fixtures.handshake.logged_handshakes import parse_handshakes
 from fixtures.situations import NAMES, SAME, WANTED, node
-from orchestrator.drbd.connection_log import parse_connection_log
+from orchestrator.drbd.connection_log import last_disconnect_reason, parse_connection_log
 from orchestrator.drbd.events2 import parse_events2_snapshot
-from orchestrator.drbd.kernel_log import last_disconnect_reason
 from orchestrator.drbd.proc_drbd import parse_proc_drbd
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair

@@ -10,7 +10,7 @@ import pytest
 
 from fixtures.sim.layers.stage import stack_config
 from orchestrator.subjects.updates import apt, hold_back
-from orchestrator.subjects.updates.held import read_held_updates
+from orchestrator.subjects.updates.hold_back import read_held_updates
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
 

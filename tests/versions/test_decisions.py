@@ -7,7 +7,6 @@ from attrs import evolve
 
 from fixtures.situations import NAMES, WANTED, pair
 from states.model.problem import Severity
-from states.model.when_full import WhenFull
 from states.subjects.versions.layout import (
     LEAST_DISK_KIB,
     BackingVolume,
@@ -15,8 +14,15 @@ from states.subjects.versions.layout import (
     pool_layout,
     why_not_convertible,
 )
-from states.subjects.versions.problems import GuardReport, NamedPool, pool_problem, stopped_problem, version_problems
-from states.subjects.versions.reach import describe_reach, reach_problem
+from states.subjects.versions.problems import (
+    GuardReport,
+    NamedPool,
+    describe_reach,
+    pool_problem,
+    reach_problem,
+    stopped_problem,
+    version_problems,
+)
 from states.subjects.versions.room import DAY_SECONDS as DAY
 from states.subjects.versions.room import (
     MIB,
@@ -24,6 +30,7 @@ from states.subjects.versions.room import (
     PoolLevel,
     PoolUse,
     Snapshots,
+    WhenFull,
     choose_guard_action,
     parse_pool_status,
 )

@@ -14,12 +14,12 @@ from attrs import evolve
 
 from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
-from orchestrator.subjects.versions import guard, hidden_exchange, on_node, places, take, write_stop, writers
+from orchestrator.subjects.versions import guard, hiding, on_node, places, take, write_stop, writers
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 from orchestrator.subjects.versions.store import ThinVolume, VersionStore
 from states.subjects.versions.room import DAY_SECONDS as DAY
-from states.subjects.versions.write_stop import TABLE, Writes
+from states.subjects.versions.table import TABLE, Writes
 from tests.ransomware.files_support import use_records_in
 from tests.support.jobs import UnrecordedJob
 from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, ONE, OTHER, report, use
@@ -43,7 +43,7 @@ def store(tmp_path, monkeypatch):
         monkeypatch.setattr(module, "run", Mock())
     use_records_in(tmp_path, monkeypatch)
     monkeypatch.setattr(write_stop, "run_on_peer", Mock())
-    monkeypatch.setattr(hidden_exchange, "run_on_peer", Mock(return_value=""))
+    monkeypatch.setattr(hiding, "run_on_peer", Mock(return_value=""))
     monkeypatch.setattr(guard, "CLOCK_DOUBTED_FILE", tmp_path / "clock-doubted")
     monkeypatch.setattr(guard, "backup_snapshot_time", Mock(return_value=None))
     monkeypatch.setattr(writers, "install_free_room_program", Mock())

@@ -21,10 +21,10 @@ from click.testing import CliRunner
 
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.subjects.audit import command as audit
+from orchestrator.subjects.audit.command import Found
 from orchestrator.subjects.audit.events import FileAction, FileEvent
-from orchestrator.subjects.audit.search import Found
 from orchestrator.subjects.versions import command as cli
-from orchestrator.subjects.versions import guard, on_node, places, restoring, spelling
+from orchestrator.subjects.versions import covers, guard, on_node, places, restoring
 from orchestrator.subjects.versions import pair as versioned_pair
 from orchestrator.subjects.versions import restore as restore_job
 from orchestrator.subjects.versions.answers import NodeError
@@ -373,10 +373,8 @@ def test_a_folder_above_the_share_is_named_by_its_path_on_the_node(office):
 
 @pytest.mark.parametrize("number", [100, 150, 199])
 def test_in_a_large_folder_only_neighbours_are_compared(office, monkeypatch, number):
-    monkeypatch.setattr(spelling, "MOST_COMPARED", 10)
-    monkeypatch.setattr(
-        spelling.difflib, "get_close_matches", compare := Mock(wraps=spelling.difflib.get_close_matches)
-    )
+    monkeypatch.setattr(covers, "MOST_COMPARED", 10)
+    monkeypatch.setattr(covers.difflib, "get_close_matches", compare := Mock(wraps=covers.difflib.get_close_matches))
     for one in range(100, 200):
         (office.now / "Briefe" / f"{one}-invoice").touch()
     assert f"similar:\n  office/Briefe/{number}-invoice\n" in typed("list", f"office/Briefe/{number}-invoise").output

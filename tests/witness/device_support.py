@@ -6,7 +6,7 @@ import re
 import shutil
 import subprocess
 
-from orchestrator.subjects.witness.device import admit_script, authorized_lines
+from orchestrator.subjects.witness.files import admit_script, authorized_lines
 from states.subjects.installation.facts import NodeLogin
 
 LOGINS = [NodeLogin(name, "root", (), 22, "", f"ssh-ed25519 AAAA{name}") for name in ("one", "two")]

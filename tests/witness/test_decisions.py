@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.rules import row_named
-from states.health.take_over_alarms import lost_node_and_successor
+from states.health.take_over_readiness import lost_node_and_successor
 from states.health.what_if import Forecaster
 from states.model.facts import LayerFact
 from states.model.goal import RunLedger, Step

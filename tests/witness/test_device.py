@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from orchestrator.subjects.witness.device import authorized_lines
+from orchestrator.subjects.witness.files import authorized_lines
 from tests.witness.device_support import LOGINS, Device
 
 SHELLS = [name for name in ("dash", "bash") if shutil.which(name)]

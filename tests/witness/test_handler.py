@@ -10,7 +10,7 @@ import pytest
 
 from orchestrator.subjects.fencing.files import fence_script
 from orchestrator.subjects.witness import guard
-from orchestrator.subjects.witness.parse import witness_facts
+from orchestrator.subjects.witness.driver import witness_facts
 from states.subjects.witness.facts import WitnessFault
 from tests.layers.fencing.fence_script_for_service_support import Service
 from tests.layers.fencing.fence_script_support import VICTIM, until, uptime

@@ -11,13 +11,13 @@ import anyio
 from attrs import Factory, define, evolve, frozen
 
 from orchestrator.config import Config, NodeSection
-from orchestrator.config.own_files import OWNABLE_FILES
 from orchestrator.config.sections import DLM_CONF
 from orchestrator.config.stack_sections import NAME, SambaSection
+from orchestrator.config.validate import OWNABLE_FILES
 from orchestrator.config.validate_shares import SMB_SPECIAL, why_no_share_name
+from orchestrator.drbd.adopt.generate_config import split_device_mapper_name
 from orchestrator.drbd.adopt.node_survey import NodeSurvey
-from orchestrator.drbd.adopt.suggest_services import split_device_mapper_name
-from orchestrator.layers.own_files import CorosyncConf, parse_corosync_conf
+from orchestrator.layers.node_file import CorosyncConf, parse_corosync_conf
 from orchestrator.node import look
 from orchestrator.node_call import script_output
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE

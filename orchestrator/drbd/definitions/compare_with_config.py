@@ -13,9 +13,12 @@ from attrs import frozen
 from orchestrator.drbd.definitions import definition_problems
 from orchestrator.drbd.definitions.checksum_line import is_unchanged
 from orchestrator.drbd.definitions.compare_with_kernel import (
+    FLUSHES,
     GUARD_OPTIONS,
+    TUNING_KEYS,
     replication_addresses,
     wanted_kernel_options,
+    with_tuning_of_own_file,
 )
 from orchestrator.drbd.definitions.connection_settings import defined_net_settings
 from orchestrator.drbd.definitions.definition_problems import DefinitionObstacle
@@ -29,7 +32,6 @@ from orchestrator.drbd.definitions.parse_dump import (
     parse_definitions,
     with_host_names_of,
 )
-from orchestrator.drbd.definitions.tuning import FLUSHES, TUNING_KEYS, with_tuning_of_own_file
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.fast_evolve import evolve

@@ -14,7 +14,7 @@ from enum import Enum
 
 from attrs import frozen
 
-from orchestrator.drbd.kernel_log import STAMP
+from orchestrator.drbd.connection_log import STAMP
 
 MAX_LINE_CHARACTERS = 400
 """Characters of a line that are kept."""

@@ -9,14 +9,25 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from functools import partial
 
+import anyio
 from anyio.abc import TaskGroup
 from attrs import frozen
 
+from orchestrator.backoff import backoff_seconds
 from orchestrator.drbd.events2 import DrbdEvent, apply_drbd_event, parse_events2_line
-from orchestrator.node.follow.reconnect import reconnect_forever
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command
 from states.model.resource_on_node import ResourceOnNode
+
+
+async def reconnect_forever(read_until_end: Callable[[], Awaitable[bool]]) -> None:
+    """Read one stream after the other, until this is cancelled. `read_until_end` returns True if the node has spoken.
+    The pause grows while it does not."""
+    failures = 0
+    while True:
+        failures = 0 if await read_until_end() else failures + 1
+        await anyio.sleep(backoff_seconds(failures))
+
 
 EVENTS2_ARGV = ("drbdsetup", "events2", "--timestamps", "--statistics")
 

@@ -15,7 +15,8 @@ import anyio.lowlevel
 from attrs import define, field, frozen
 
 from orchestrator.layers.unit_names_script import UNIT_NAMES_SCRIPT
-from orchestrator.node import supervisor_lock
+from orchestrator.node import records
+from orchestrator.node.follow.event_streams import reconnect_forever
 from orchestrator.node.follow.follower_messages import (
     PROBE,
     FollowerStarted,
@@ -28,15 +29,14 @@ from orchestrator.node.follow.follower_messages import (
 )
 from orchestrator.node.follow.message_queues import NodeMessageQueues
 from orchestrator.node.follow.periodic_probes import PeriodicProbe
-from orchestrator.node.follow.reconnect import reconnect_forever
 from orchestrator.node.lease import is_holder_dead
-from orchestrator.node.supervisor_lock import RENEW_SECONDS, alarms_line, renew_lock_command
+from orchestrator.node.records import RENEW_SECONDS, alarms_line, renew_lock_command
 from orchestrator.remote_command import Command
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, CommandNotSent, Transport, TransportFailure
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS
 
-SWEEP_SCRIPT = f"{UNIT_NAMES_SCRIPT}\n{supervisor_lock.SCRIPT}\n{read_scripts('node/follow/sweep.sh')}"
+SWEEP_SCRIPT = f"{UNIT_NAMES_SCRIPT}\n{records.SCRIPT}\n{read_scripts('node/follow/sweep.sh')}"
 FOLLOW_SCRIPT = read_scripts("node/follow/probe_inputs.sh", "node/follow/follow.sh")
 SCRIPT = f"{SWEEP_SCRIPT}\n{FOLLOW_SCRIPT}"
 BEST_SHELL = 'if command -v bash >/dev/null 2>&1; then exec bash -c "$@"; fi; exec sh -c "$@"'

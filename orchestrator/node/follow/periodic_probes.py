@@ -12,11 +12,10 @@ from collections.abc import Iterator
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.subjects.ctdb.files import runs_ctdb, smbd_watch_script
 from orchestrator.subjects.service.parse import HUNG_SECONDS
 from orchestrator.subjects.service.steps import NONE
-from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from states.model.fullness import ROOM_STEP_PERCENT, UNUSABLE_ON_GFS2_KIB
 
 GUARDS_SCRIPT = strip_shell_comments(read_scripts("drbd/look_generation.sh", "drbd/look_guards.sh")) + "\nguards_sign"

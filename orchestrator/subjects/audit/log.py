@@ -12,6 +12,7 @@ from attrs import Factory, define, frozen
 
 from orchestrator.subjects.audit.deleters import WAIT_SECONDS
 from orchestrator.subjects.audit.events import CHANGES, FileAction, FileEvent, escape, format_log_line, parse_log_line
+from orchestrator.text.node_parts import PLACES
 from states.subjects.ransomware.incident import Client
 from states.subjects.versions.room import DAY_SECONDS, MIB
 
@@ -167,3 +168,6 @@ def _lines_with(lines: list[str], numbers: Iterable[int], text: str) -> list[int
     if text.endswith("\n"):
         return [number for number in numbers if lines[number].endswith(text[:-1])]
     return [number for number in numbers if text in lines[number]]
+
+
+LOG_DIR = Path(PLACES["AUDIT_FOLDER"])  # /TIME.log: the events from then on

@@ -7,7 +7,7 @@ from typing import Any
 
 from attrs import asdict
 
-from orchestrator.subjects.audit import places
+from orchestrator.subjects.audit import log
 from orchestrator.subjects.audit.events import FileAction
 from orchestrator.subjects.audit.log import Search, log_parts
 from orchestrator.subjects.versions.answers import answer
@@ -17,12 +17,12 @@ def search(most: int, only_paths: list[str] | None = None, **wanted: Any) -> dic
     """Return the newest events that match, and when the log begins. A deletion whose client may turn out to be another
     one than the wanted one does not count towards `most`."""
     asked, paths, found = Search(**wanted), set(only_paths or ()), []
-    for one in (one for one in asked.events_in(places.LOG_DIR) if not paths or one.path in paths):
+    for one in (one for one in asked.events_in(log.LOG_DIR) if not paths or one.path in paths):
         found.append({**asdict(one), "action": one.action.value})
         most -= not (asked.who and one.action is FileAction.DELETED_AT_CLOSE)
         if not most:
             break
-    return {"events": found, "since": next((int(one.stem) for one in log_parts(places.LOG_DIR)), None)}
+    return {"events": found, "since": next((int(one.stem) for one in log_parts(log.LOG_DIR)), None)}
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping
 from posixpath import split
@@ -9,8 +10,61 @@ from posixpath import split
 from attrs import Factory, define
 
 from orchestrator.subjects.audit.deleters import Deleters
-from orchestrator.subjects.audit.events import FileEvent, parse_samba_line
-from orchestrator.subjects.audit.whole_reports import LineJoiner, without_repetitions
+from orchestrator.subjects.audit.events import FileAction, FileEvent, parse_samba_line
+from orchestrator.subjects.flusher.on_node.reports import CONTINUED, MARK
+
+BEGINNING = re.compile(rf"{MARK}\|(\d+)\|")
+CONTINUATION = re.compile(rf"{re.escape(CONTINUED)}(\d+)\|(.*)")
+HOLD_SECONDS = 0.5
+"""The rest of a name with a line break comes after the flush of its change."""
+
+
+@define
+class LineJoiner:
+    """Holds back the last line of each smbd, until it is sure that the line is whole. The reports about one path keep
+    their order."""
+
+    held: dict[str, tuple[float, str]] = Factory(dict)
+    _holders: dict[str, str] = Factory(dict)  # by each path in a held line: its smbd
+
+    def join(self, lines: Iterable[str], now: float) -> list[tuple[float, str]]:
+        """Return the reports that are whole by now, each with the time of its first line."""
+        whole = []
+        for line in lines:
+            if (rest := CONTINUATION.match(line)) and rest[1] in self.held:
+                at, beginning = self.held[rest[1]]
+                self.held[rest[1]] = at, f"{beginning}\n{rest[2]}"
+            elif not rest and (first := BEGINNING.search(line)):
+                paths = _paths_in(line)
+                earlier = dict.fromkeys((*(self._holders.get(one, "") for one in paths), first[1]))
+                whole += [self._release(pid) for pid in earlier if pid in self.held]
+                self.held[first[1]] = now, line
+                self._holders.update(dict.fromkeys(paths, first[1]))
+        whole += [self._release(pid) for pid, (at, _) in list(self.held.items()) if not 0 <= now - at < HOLD_SECONDS]
+        return sorted(whole, key=lambda one: one[0])
+
+    def _release(self, pid: str) -> tuple[float, str]:
+        at, text = self.held.pop(pid)
+        for path in _paths_in(text.partition("\n")[0]):
+            self._holders.pop(path, None)
+        return at, text
+
+
+def _paths_in(line: str) -> list[str]:
+    return line.split("|/")[1:]
+
+
+def without_repetitions(events: Iterable[FileEvent]) -> Iterator[FileEvent]:
+    """Leave out each write that follows a write of the same smbd to the same file, and the second report of a new
+    folder."""
+    last: dict[tuple[int, str], FileAction] = {}
+    for event in events:
+        if event.action not in (FileAction.WROTE, FileAction.CREATED) or event.action is not last.get(
+            (event.pid, event.path)
+        ):
+            yield event
+        last[event.pid, event.path] = event.action
+
 
 MOST_KNOWN_FILES = 20_000
 

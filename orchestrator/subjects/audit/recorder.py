@@ -8,15 +8,13 @@ from pathlib import Path
 
 from attrs import Factory, define
 
-from orchestrator.subjects.audit import places
 from orchestrator.subjects.audit.deleters import changes_among
 from orchestrator.subjects.audit.events import FileEvent, path_in_mount
-from orchestrator.subjects.audit.log import AuditLog
-from orchestrator.subjects.audit.reader import EventReader
+from orchestrator.subjects.audit.log import LOG_DIR, AuditLog
+from orchestrator.subjects.audit.reader import HOLD_SECONDS, EventReader
 from orchestrator.subjects.audit.spool import Spool
-from orchestrator.subjects.audit.whole_reports import HOLD_SECONDS
 from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
-from orchestrator.subjects.flusher.on_node.places import SPOOL_DIR, SPOOL_FILE
+from orchestrator.subjects.flusher.on_node.settings import SPOOL_DIR, SPOOL_FILE
 from orchestrator.subjects.versions.settings import GuardSettings
 
 BATCH_SECONDS = 0.1
@@ -43,7 +41,7 @@ class Recorder:
     def run(self) -> None:
         """Record for ever. Raises OSError if the reports cannot be read."""
         SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
-        spool, log = Spool(SPOOL_FILE), AuditLog(places.LOG_DIR, self.settings.rules.audit_days)
+        spool, log = Spool(SPOOL_FILE), AuditLog(LOG_DIR, self.settings.rules.audit_days)
         settings_at, reader = -SETTINGS_SECONDS, EventReader(self.mounts)
         try:
             while True:
@@ -64,6 +62,6 @@ class Recorder:
                 log.trim(time.time())
             log.append(events)
         except OSError as error:  # the watch for ransomware has to go on
-            self.failure = f"{places.LOG_DIR} cannot be written: {error.strerror}"
+            self.failure = f"{LOG_DIR} cannot be written: {error.strerror}"
         else:
             self.failure = "" if events else self.failure

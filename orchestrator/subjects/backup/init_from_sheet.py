@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import tomllib
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path, PurePosixPath
 from typing import Any
@@ -17,6 +17,7 @@ from orchestrator.cli.common import make_transport
 from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_pair, look_at_blank_servers
 from orchestrator.config import load
 from orchestrator.config.backup import BackupSection
+from orchestrator.config.stack_sections import server_name_from
 from orchestrator.drbd.adopt.generate_config import SshDestination, ssh_only_config
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import ConfigError, StepFailedError
@@ -24,14 +25,90 @@ from orchestrator.node import look
 from orchestrator.node_call import call_node, output_of
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.backup.command import table_of_backups
-from orchestrator.subjects.backup.new_config import addresses_of_clients, further_mounts, merge_configs, serves_on_both
 from orchestrator.subjects.backup.nodes import BackupNodes, NodeFailedError
 from orchestrator.subjects.backup.on_node.files import unpack
 from orchestrator.subjects.preparation.new_config import remarks_on, render_new_pair
 from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.write_toml import toml_key, toml_value
 from states.model.size_format import format_size
 from states.subjects.backup.causes import NOT_FOUND
 from states.subjects.backup.restore import StoredBackup, shrinking_warning
+
+# The cluster.toml of a pair that replaces a lost one. Pure.
+#
+# Machines, disks, addresses and the layout come from the new servers. All that clients know comes from the backup.
+
+
+HEADING = "# Written by `orchestrate init`, from the backup of {time}. All keys: orchestrate explain configuration\n"
+OF_THE_SERVERS = (
+    *("cluster", "ssh", "node", "witness", "prepare", "resource", "corosync", "versions"),
+    *("service", "filesystem", "samba", "nfs", "supervise"),
+)
+"""Tables that are not simply taken from the backup."""
+SERVICE_KEYS = ("units", "options", "type", "check", "trials", "address_first", "reset_connections")
+SAMBA_LAYOUT_KEYS = ("clustering", "serve_on", "addresses", "interface")
+Table = dict[str, Any]
+
+
+def serves_on_both(saved: Table) -> bool:
+    """Whether this configuration has the layout in which both nodes serve."""
+    return "filesystem" in saved
+
+
+def addresses_of_clients(saved: Table) -> list[str]:
+    """Return the addresses at which clients reached the lost pair, without their prefixes."""
+    of_services = (one.get("address", "") for one in saved.get("service", {}).values())
+    return [one.partition("/")[0] for one in (*saved.get("samba", {}).get("addresses", ()), *of_services) if one]
+
+
+def further_mounts(saved: Table, first: str) -> list[str]:
+    """The file systems and services for which `init` makes no place."""
+    return [name for kind in ("service", "filesystem") for name in saved.get(kind, {}) if name != first]
+
+
+def merge_configs(new_text: str, saved: Table, first: str, sheet: BackupSection, time: str) -> str:
+    """Return the text of a cluster.toml that joins the new servers' settings with those of the backup. `new_text`: as
+    `init` writes it for blank servers. `first`: the file system of the backup that had the users."""
+    new = tomllib.loads(new_text)
+    kind, old_kind = ("filesystem" if serves_on_both(one) else "service" for one in (new, saved))
+    old_place, (place,) = saved[old_kind][first], new[kind].values()
+    merged = {name: table for name, table in new.items() if name in OF_THE_SERVERS}
+    merged |= {name: table for name, table in saved.items() if name not in OF_THE_SERVERS}
+    kept = SERVICE_KEYS if kind == old_kind == "service" else ()
+    merged[kind] = {first: place | {key: old_place[key] for key in ("mount", *kept) if key in old_place}}
+    for served in merged.keys() & {"share", "export"}:
+        merged[served] = {name: _moved(one) for name, one in merged[served].items() if one.get(old_kind) == first}
+    if "versions" in new and "versions" in saved:
+        merged["versions"] = saved["versions"]
+    layout = {key: value for key, value in merged.pop("samba", {}).items() if key in SAMBA_LAYOUT_KEYS}
+    if merged.get("share"):
+        # the backup names its administrators, and the default would make those of a restored group `admins`
+        samba: Table = {"admins": []} | _without(saved.get("samba", {}), *SAMBA_LAYOUT_KEYS)
+        merged["samba"] = samba | layout | {"name": samba.get("name") or server_name_from(saved["cluster"]["name"])}
+    merged["supervise"] = new["supervise"] | _without(saved.get("supervise", {}), "resources", "layers")
+    access = {"repository": sheet.repository, "password": sheet.password, "environment": sheet.environment}
+    merged["backup"] = saved.get("backup", {}) | access | {"restore": time}
+    return HEADING.format(time=time) + "".join(line for name, one in merged.items() for line in _lines((name,), one))
+
+
+def _moved(served: Table) -> Table:
+    """Return a share or an export with an explicit path, and without its service or file system. Without a path, a
+    share has another folder in each layout."""
+    return _without(served, "service", "filesystem") | {"path": served.get("path") or "."}
+
+
+def _without(table: Table, *keys: str) -> Table:
+    return {key: value for key, value in table.items() if key not in keys}
+
+
+def _lines(path: tuple[str, ...], table: Table) -> Iterator[str]:
+    inner = {key: value for key, value in table.items() if isinstance(value, dict)}
+    if len(inner) < len(table) or (not table and path[-1] not in ("environment", "share", "export")):
+        yield f"\n[{'.'.join(map(toml_key, path))}]\n"
+    yield from (f"{toml_key(key)} = {toml_value(value)}\n" for key, value in table.items() if key not in inner)
+    for key, value in inner.items():
+        yield from _lines((*path, key), value)
+
 
 SHOWN_BACKUPS = 5
 INSTALL_SECONDS = 1800.0

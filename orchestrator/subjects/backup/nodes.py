@@ -24,7 +24,6 @@ from states.model.facts import ClusterFacts
 from states.model.goal import RefusalKind, Refused
 from states.model.remedy import STATUS, Advice
 from states.model.state_enums import Layer
-from states.subjects.backup.attempts import lost_attempt, without_stale_failure
 from states.subjects.backup.causes import CACHE, NOT_FOUND, SIGNS, BackupCause
 from states.subjects.backup.problems import BACKUP_FAILED, explain_failure
 from states.subjects.backup.record import (
@@ -38,7 +37,7 @@ from states.subjects.backup.record import (
     parse_record,
 )
 from states.subjects.backup.restore import StoredBackup
-from states.subjects.backup.schedule import BackupSchedule
+from states.subjects.backup.schedule import BackupSchedule, lost_attempt, without_stale_failure
 
 FILE_JOB_DIR = f"{RECORD_PATHS['BACKUP_JOB_DIR']}.files"
 """A restore of single files has a folder of its own, so that it need not wait for a backup."""

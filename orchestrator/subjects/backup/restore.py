@@ -23,7 +23,7 @@ from orchestrator.text.sanitize import sanitize_text
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused
 from states.model.job import JobKind
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.profiles import FILE_SERVER_LAYERS
 from states.model.remedy import UP, advise_edit
 from states.model.state_enums import Layer

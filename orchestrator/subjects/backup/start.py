@@ -36,9 +36,9 @@ from states.model.goal import Refused
 from states.model.job import JobKind
 from states.model.remedy import STATUS, Advice
 from states.rules.jobs import without_job
-from states.subjects.backup.attempts import changes_for_new_attempt
 from states.subjects.backup.problems import describe_job
 from states.subjects.backup.record import BackupRecord, Failure, Stage
+from states.subjects.backup.schedule import changes_for_new_attempt
 from states.subjects.backup.table import BACKUP, BackupKind, BackupState
 
 KIB_IN_MBIT = 1_000_000 / 8 / 1024

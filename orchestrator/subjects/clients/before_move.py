@@ -9,7 +9,7 @@ from attrs import frozen
 from orchestrator.config.service import ServiceSection
 from orchestrator.subjects.clients.look import NFS, SMB, clients_script, parse_clients
 from orchestrator.text.output_sections import OutputSections
-from orchestrator.text.printable import printable
+from orchestrator.text.sanitize import printable
 from states.model.distributions import all_unit_names
 
 MOST_LINES, SMBSTATUS_SECONDS = 10, 5

@@ -23,15 +23,16 @@ from orchestrator.subjects.clients.choose import (
     absolute_path,
     choose_files,
     closed_with,
+    end_session,
     is_user,
+    owner_files_left,
     process_of,
     shown_path,
 )
-from orchestrator.subjects.clients.free import end_session, owner_files_left
 from orchestrator.subjects.clients.look import Clients, HeldFile, Session, look_at_clients
 from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.paths import format_time, parse_path
-from orchestrator.text.printable import printable
+from orchestrator.text.sanitize import printable
 from orchestrator.transport import Transport
 
 MOST_FILES, NODE_UNREACHABLE = 50, 6

@@ -10,13 +10,12 @@ from functools import partial
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.subjects.comparison.parse import parse_exports, parse_samba_sections
 from orchestrator.subjects.comparison.run import LIMIT_SECONDS, ComparedServer, replicated_mounts, what_is_served
 from orchestrator.subjects.shares.trial import try_own_shares
 from orchestrator.text.output_sections import OutputSections
-from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem

@@ -13,7 +13,7 @@ from orchestrator.errors import failure
 from orchestrator.node_call import complaint_of, run_program, stream_program, task_after_failure
 from orchestrator.node_program import node_program_argv
 from orchestrator.remote_command import CommandEffect
-from orchestrator.text.printable import printable
+from orchestrator.text.sanitize import printable
 from orchestrator.transport import CommandExited, Outcome, Transport
 
 LIMIT_SECONDS, SILENCE_SECONDS = 7 * 86400.0, 900.0

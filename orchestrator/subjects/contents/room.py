@@ -17,7 +17,7 @@ from orchestrator.subjects.clients.choose import shown_path
 from orchestrator.subjects.contents.node_programs import COUNT_ROOM, read_on_node
 from orchestrator.subjects.contents.trees import Tree, Trees, folders_in
 from orchestrator.subjects.versions.paths import PathInMount, format_time
-from orchestrator.text.printable import printable
+from orchestrator.text.sanitize import printable
 from orchestrator.transport import Transport
 
 WEEK_SECONDS = 7 * 86400

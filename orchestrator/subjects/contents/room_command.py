@@ -23,7 +23,7 @@ from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.files import guard_settings
 from orchestrator.subjects.versions.paths import format_time
 from orchestrator.subjects.versions.take import take_version
-from orchestrator.text.printable import printable
+from orchestrator.text.sanitize import printable
 from states.model.size_format import format_size
 
 LARGEST_ROWS, GROWING_ROWS, PATH_END = 10, 3, 100

@@ -24,8 +24,7 @@ from orchestrator.subjects.domain.settings import wanted_membership
 from orchestrator.subjects.up_down.reach import run_to_goal
 from states.machines.requests import JOIN_DOMAIN
 from states.model.state_enums import Direction
-from states.subjects.domain.facts import DomainOnNode
-from states.subjects.domain.problems import is_joined, is_trusted
+from states.subjects.domain.facts import DomainOnNode, is_joined, is_trusted
 
 
 @click.group(cls=SuggestingGroup)

@@ -13,8 +13,14 @@ from states.model.goal import Refused
 from states.model.problem import Problem
 from states.model.remedy import APPLY_CONFIG, Advice
 from states.model.state_enums import Layer
-from states.subjects.domain.facts import DomainOnNode
-from states.subjects.domain.problems import JOIN, NOT_JOINED, is_joined, membership_problems, obstacles_to_join
+from states.subjects.domain.facts import (
+    JOIN,
+    NOT_JOINED,
+    DomainOnNode,
+    is_joined,
+    membership_problems,
+    obstacles_to_join,
+)
 
 ACCOUNT_EXISTS = "computer-account-exists"
 

@@ -9,20 +9,18 @@ from attrs import frozen
 
 from orchestrator.config import Config
 from orchestrator.errors import StepFailedError
-from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.node_call import ask_each, call_node, task_if_gone
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.domain import settings
 from orchestrator.text.output_sections import OutputSections
-from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
 from states.model.problem import Problem
 from states.model.remedy import Advice, advise_repair
 from states.model.usual_errors import way_on
 from states.rules.node_reachability import task_to_switch_on
-from states.subjects.domain.facts import DomainOnNode, WantedMembership
-from states.subjects.domain.problems import DOMAIN_UNREAD
+from states.subjects.domain.facts import DOMAIN_UNREAD, DomainOnNode, WantedMembership
 
 SCRIPT = strip_shell_comments(
     read_scripts("node/look.sh", "subjects/setup/look.sh", *settings.SCRIPTS, "subjects/domain/calls.sh")

@@ -34,7 +34,7 @@ from orchestrator.node.records import drill_to_json
 from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.job_records import require_no_job
-from orchestrator.subjects.comparison.differences import warn_of_differences
+from orchestrator.subjects.comparison.run import warn_of_differences
 from orchestrator.subjects.drill.job import DrillBrokenOffError, DrillJob
 from states.diagnosis.formatting import join_with_and
 from states.model.drill_record import DrillRecord, DrillResult

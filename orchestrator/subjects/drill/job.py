@@ -12,11 +12,11 @@ from orchestrator.node.lease import own_user_and_host
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job import RowWork, RunningJob, running_job
 from orchestrator.subjects.drill.run import Drill
-from orchestrator.subjects.history.on_nodes import NodeHistoryError, append_history_on_node
+from orchestrator.subjects.history.file import NodeHistoryError, append_history_on_node
+from orchestrator.subjects.up_down.clients_get_in import require_shares_to_open_without
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.move import move_service
 from orchestrator.subjects.up_down.reach import reach_goal
-from orchestrator.subjects.up_down.shares_before_move import require_shares_to_open_without
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.job import JobKind

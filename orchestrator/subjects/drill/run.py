@@ -17,7 +17,6 @@ from orchestrator.config.sections import service_records_from_config
 from orchestrator.errors import OrchestrateError, StepFailedError
 from orchestrator.node.records import format_drill_record
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.node_call import call_node, run_program, script_output
 from orchestrator.remote_command import CommandEffect
 from orchestrator.run.fencing import ALL_OFF_EXIT_CODE, query_power_status
@@ -25,7 +24,7 @@ from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.subjects.ctdb.files import runs_ctdb
 from orchestrator.subjects.service import health_checks
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
-from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, CommandNotSent, Outcome
 from states.health.data_safety import CopiesState, cluster_data_safety

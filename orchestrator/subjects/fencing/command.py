@@ -26,7 +26,7 @@ from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, evidence_victim_runs, fence_node, manual_power_off_advice
 from orchestrator.run.journal import Journal, JournalError, Record, last_known_identifiers
-from orchestrator.subjects.history.on_nodes import NodeHistoryError, append_history_on_node
+from orchestrator.subjects.history.file import NodeHistoryError, append_history_on_node
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused, RunLedger
 from states.model.remedy import Advice

@@ -7,7 +7,7 @@ from orchestrator.drbd.step_call import OutgoingStep, StepCall, pair_call
 from states.model.quorum import has_quorum_and_peer_io_fails
 from states.model.state_enums import Role
 from states.subjects.fencing import steps as kinds
-from states.subjects.quorum.steps import TIE, UNTIE
+from states.subjects.quorum.table import TIE, UNTIE
 
 
 def _fence_peer(out: OutgoingStep) -> list[str]:

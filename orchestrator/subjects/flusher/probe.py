@@ -6,8 +6,7 @@ from functools import partial
 
 from orchestrator.node_call import ask_each
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
-from orchestrator.subjects.flusher.install import look_at_flusher
-from orchestrator.subjects.flusher.problems import FLUSHER_FAILED, flusher_problems
+from orchestrator.subjects.flusher.install import FLUSHER_FAILED, flusher_problems, look_at_flusher
 from orchestrator.subjects.flusher.samba_lines import has_flusher
 from states.model.state_enums import Layer
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator.config import Config
 from orchestrator.config.share import ShareSection
 from orchestrator.config.validate_shares import option_id
-from orchestrator.subjects.flusher.on_node import places
+from orchestrator.subjects.flusher.on_node import settings
 from orchestrator.subjects.flusher.on_node.reports import AUDITED_OPERATIONS, MARK, OPERATIONS, UNFLUSHED, UNPROVEN
 
 
@@ -51,4 +51,4 @@ def report_lines(config: Config, share: ShareSection) -> tuple[str, ...]:
 
 def flusher_global_lines(config: Config) -> tuple[str, ...]:
     """Samba skips a file while it is missing."""
-    return tuple(f"include = {one}" for one in (places.LOG_LEVEL_FILE, places.HOOK_FILE) if has_flusher(config))
+    return tuple(f"include = {one}" for one in (settings.LOG_LEVEL_FILE, settings.HOOK_FILE) if has_flusher(config))

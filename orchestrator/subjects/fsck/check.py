@@ -3,18 +3,51 @@
 from __future__ import annotations
 
 from contextlib import AsyncExitStack
+from enum import Enum
 
-from attrs import Factory, define, field
+from attrs import Factory, define, field, frozen
 
 from orchestrator.errors import failure
 from orchestrator.node.look_at_all import look_at_all_nodes
+from orchestrator.node_call import NodeShell
 from orchestrator.run.job import JobSite, RowWork, RunningJob, running_job
-from orchestrator.subjects.fsck.checker import Checked, FsckVerdict, run_checker
+from orchestrator.run.job_records import JOB_SCRIPT
 from orchestrator.subjects.snapshots.view import ConsistentView, choose_node, consistent_view
 from orchestrator.subjects.symptoms.damage import begin_check, forget_damage, record_damage
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.sanitize import sanitize_text
+from orchestrator.transport import Transport
 from states.model.job import JobKind
 from states.subjects.fsck.table import CHECK, Check
 from states.subjects.symptoms.facts import FileSystemErrors
+
+SCRIPT = f"{JOB_SCRIPT}\n{read_scripts('subjects/fsck/fsck.sh')}"
+FSCK_SECONDS = 14 * 86400.0
+
+
+class FsckVerdict(Enum):
+    """What the checker has found."""
+
+    CLEAN = "clean"
+    CORRECTED = "corrected"
+    DAMAGED = "damaged"
+
+
+@frozen
+class Checked:
+    """The result for one file system. `said`: the last lines of the checker."""
+
+    mount: str
+    node: str
+    verdict: FsckVerdict
+    said: str
+
+
+async def run_checker(transport: Transport, node: str, mount: str, *call: str) -> Checked:
+    """Raises StepFailedError if the checker could not do its work."""
+    printed = await NodeShell(transport, node, SCRIPT).call(f"check {mount}", *call, limit=FSCK_SECONDS)
+    *lines, verdict = printed.splitlines()
+    return Checked(mount, node, FsckVerdict(verdict), "\n".join(sanitize_text(line) for line in lines if line.strip()))
 
 
 async def check_while_served(site: JobSite, resource: str) -> list[Checked]:

@@ -18,8 +18,7 @@ from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.run.job_records import require_no_job
 from orchestrator.subjects.backup.nodes import resources_with_mounts
-from orchestrator.subjects.fsck.check import check_while_served
-from orchestrator.subjects.fsck.checker import Checked, FsckVerdict
+from orchestrator.subjects.fsck.check import Checked, FsckVerdict, check_while_served
 from orchestrator.subjects.fsck.repair import can_take_version, repair_file_systems, require_repairable
 from orchestrator.text.node_records import RECORD_PATHS
 from states.model.job import JobKind

@@ -10,7 +10,7 @@ from orchestrator.errors import RefusedError, failure
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node_call import complaint_of
 from orchestrator.run.job import RowWork, RunningJob, running_job
-from orchestrator.subjects.fsck.checker import Checked, FsckVerdict, run_checker
+from orchestrator.subjects.fsck.check import Checked, FsckVerdict, run_checker
 from orchestrator.subjects.symptoms.damage import begin_check, forget_damage
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.reach import reach_goal
@@ -23,8 +23,7 @@ from states.model.job import JobKind
 from states.model.state_enums import Direction, Layer
 from states.planning.plan import build_plan
 from states.rules.supervisor_limits import TAKEN_DOWN
-from states.subjects.fsck.plan import goals_without_mounts, node_for_repair, serving_goal
-from states.subjects.fsck.table import REPAIR, Repair
+from states.subjects.fsck.table import REPAIR, Repair, goals_without_mounts, node_for_repair, serving_goal
 
 MAINTENANCE_REASON = "its file system is being repaired"
 """No supervisor may mount a file system whose repair has begun, also after a reboot."""

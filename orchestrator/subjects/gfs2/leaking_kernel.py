@@ -6,7 +6,7 @@ from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.next_kernel import fetch_next_kernels
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each, script_output
-from states.health.leaking_kernels import HARM, RULE, advise_other_kernel, leaks
+from states.health.next_kernel import HARM, RULE, advise_other_kernel, leaks
 from states.model.goal import Refused
 from states.model.state_enums import MetadataState
 

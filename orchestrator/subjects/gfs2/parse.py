@@ -8,15 +8,22 @@ from collections.abc import Callable
 from attrs import evolve, frozen
 
 from orchestrator.config.mount_options import harmful_gfs2_option
-from orchestrator.layers.expected_volume_and_service import DrbdDisk, ExpectedVolume
-from orchestrator.layers.layer_driver_types import ExpectedStack
-from orchestrator.layers.mount_point_files import parse_mount_point_files, unprotected_mount_point_notes
-from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, UNKNOWN, UP, StateAndDetail
+from orchestrator.layers.layer_driver_types import DrbdDisk, ExpectedStack, ExpectedVolume
+from orchestrator.layers.state_reader_helpers import (
+    DOWN,
+    FAILED,
+    HUNG,
+    UNKNOWN,
+    UP,
+    StateAndDetail,
+    parse_mount_point_files,
+    unprotected_mount_point_notes,
+)
 from orchestrator.subjects.cluster.parse import stopped_lockspaces
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact
 from states.model.fullness import FULL_PERCENT, NEARLY_FULL_PERCENT, UNUSABLE_ON_GFS2_KIB, Fullness
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.sizes import ActiveVolume
 

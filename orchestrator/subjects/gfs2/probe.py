@@ -16,7 +16,7 @@ from orchestrator.subjects.gfs2.cache_limit import (
     most_cached_files,
 )
 from orchestrator.subjects.gfs2.write_cache import ask_write_caches
-from states.health.leaking_kernels import HARM, RULE, advise_other_kernel, leaks, linux_series
+from states.health.next_kernel import HARM, RULE, advise_other_kernel, leaks, linux_series
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice
 from states.model.state_enums import Layer

@@ -7,8 +7,7 @@ from collections.abc import Iterator
 from orchestrator.config import Config
 from orchestrator.config.mount_options import mount_options, needs_write_through
 from orchestrator.config.stack_sections import lvm_size_in_bytes
-from orchestrator.layers.expected_volume_and_service import DrbdDisk, ExpectedVolume
-from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
+from orchestrator.layers.layer_driver_types import Call, DrbdDisk, ExpectedStack, ExpectedVolume, LayerStep
 from states.model.step_kinds import Action
 
 MIN_ADDED_JOURNAL_MIB = 32

@@ -20,8 +20,7 @@ from orchestrator.errors import ConfigError
 from orchestrator.node_call import ask_each
 from orchestrator.render import make_console
 from orchestrator.run.journal import JournalError, records_newest_first
-from orchestrator.subjects.history.file import as_stored, read_history
-from orchestrator.subjects.history.on_nodes import NodeHistoryError, read_history_on_node
+from orchestrator.subjects.history.file import NodeHistoryError, as_stored, read_history, read_history_on_node
 from orchestrator.text.wrap_text import wrap_to_width
 from orchestrator.web.history_json import history_to_json
 from orchestrator.web.report import local_time, render_report

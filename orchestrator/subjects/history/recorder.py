@@ -17,16 +17,14 @@ from orchestrator.node.run_health_checks import AGE_LIMIT_SECONDS
 from orchestrator.node_call import script_output
 from orchestrator.run.journal import Journal, Record
 from orchestrator.subjects.history.file import (
+    NodeHistoryError,
     append_history,
+    append_history_on_node,
     as_stored,
     flush_history,
     read_history,
-    write_sign_of_life,
-)
-from orchestrator.subjects.history.on_nodes import (
-    NodeHistoryError,
-    append_history_on_node,
     read_history_on_node,
+    write_sign_of_life,
     write_sign_of_life_on_node,
 )
 from orchestrator.subjects.service.health_checks import parse_unit_age_seconds, unit_age_script

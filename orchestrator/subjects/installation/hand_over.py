@@ -12,9 +12,8 @@ from orchestrator.config import Config
 from orchestrator.config.sections import service_of_resource
 from orchestrator.config.service import full_systemd_unit_name, mount_unit_name
 from orchestrator.drbd import look, steps
-from orchestrator.layers.layer_driver_types import Call
+from orchestrator.layers.layer_driver_types import Call, StepContext
 from orchestrator.layers.profiles import SERVICE_PROFILE, expected_stack, layer_step_argv
-from orchestrator.layers.step_context import StepContext
 from orchestrator.subjects.installation.archive import PackedFile
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.read_shell_scripts import read_scripts

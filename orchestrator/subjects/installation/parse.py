@@ -100,7 +100,7 @@ def _add_platform_and_losses(found: Installation, said: dict[str, str], expected
         found = evolve(found, program=Installed.OTHER)
     if platform is None or found.program is Installed.SAME:
         return found
-    from orchestrator.subjects.installation.wheels import download_command
+    from orchestrator.subjects.installation.program import download_command
 
     return evolve(found, wheel_to_fetch=download_command(expected.config, platform))
 

@@ -28,8 +28,7 @@ def _copy_program(out: OutgoingStep) -> list[str]:
 
 def program_archive(config: Config, node: NodeFacts) -> bytes:
     """Return an archive of this program, with the libraries that fit the node."""
-    from orchestrator.subjects.installation.program import packed_program
-    from orchestrator.subjects.installation.wheels import wheel_for_node
+    from orchestrator.subjects.installation.program import packed_program, wheel_for_node
 
     found = node.installation
     return packed_program(wheel_for_node(config, found.platform) if found and found.platform else None)
@@ -70,7 +69,7 @@ def _admit_nodes(out: OutgoingStep) -> list[str]:
 
 SCRIPTS = ("subjects/installation/steps.sh",)
 CALLS = {
-    kinds.MAKE_ACCOUNT: StepCall(_make_account, ("subjects/preparation/sudo_rule.sh", *SCRIPTS)),
+    kinds.MAKE_ACCOUNT: StepCall(_make_account, ("subjects/preparation/probe.sh", *SCRIPTS)),
     kinds.COPY_PROGRAM: StepCall(
         _copy_program, SCRIPTS, lambda out: to_thread.run_sync(program_archive, out.config, out.node)
     ),

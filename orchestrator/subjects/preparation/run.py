@@ -7,19 +7,19 @@ from itertools import count
 import anyio
 
 from orchestrator.errors import OrchestrateError, RefusedError, StepFailedError
-from orchestrator.layers.step_context import StepContext
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import hold_lease
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import StepExecutor
 from orchestrator.subjects.preparation.look import read_preparation_plan
-from orchestrator.subjects.speed.parse import parse_dd
+from orchestrator.subjects.speed.measure import parse_dd
 from states.model.goal import RunLedger, Step
 from states.model.state_enums import Direction, MetadataState
 from states.rules.jobs import PairChange
 from states.subjects.preparation.steps import ALLOW_SUDO, INSTALL_PACKAGES, MAKE_VOLUME
-from states.subjects.speed.expectation import describe_slow_disks
+from states.subjects.speed.limits import describe_slow_disks
 from states.subjects.updates.plan import FINISH_INSTALLATION
 
 REMINDER_SECONDS = 20

@@ -37,12 +37,12 @@ from orchestrator.subjects.versions.paths import as_typed, format_time
 from orchestrator.subjects.versions.restore import Changes
 from states.model.size_format import format_size
 from states.subjects.ransomware.incident import (
+    MARKED_SECONDS,
     SPARED_SECONDS,
     RansomwareIncident,
     distinct_incidents,
     last_good_version,
 )
-from states.subjects.ransomware.mass_change import MARKED_SECONDS
 from states.subjects.ransomware.problems import nodes_that_admit
 from states.subjects.versions.room import DAY_SECONDS
 

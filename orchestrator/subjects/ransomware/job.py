@@ -11,7 +11,7 @@ from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.errors import RefusedError, StepFailedError, failure
 from orchestrator.node_call import NodeShell, ask_each
 from orchestrator.run.job import JobSite, RowWork, running_job
-from orchestrator.subjects.ransomware import places
+from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.records import delivery_script, parse_incidents
 from orchestrator.subjects.versions.copy_back import FAILED
 from orchestrator.subjects.versions.node_commands import run_on_node
@@ -27,12 +27,12 @@ from states.subjects.versions.table import RESTORE, RestoreState
 
 SCRIPT = f"""show_incidents() {{
 	local file
-	for file in {places.INCIDENTS_DIR}/*; do [ ! -e "$file" ] || {{ cat "$file" && echo; }}; done
+	for file in {records.INCIDENTS_DIR}/*; do [ ! -e "$file" ] || {{ cat "$file" && echo; }}; done
 }}
 deliver() {{ # returns when the guard has applied what comes on stdin
 	local tries=0
 	sh || return
-	while set -- {places.INBOX_DIR}/*.json && [ -e "$1" ]; do
+	while set -- {records.INBOX_DIR}/*.json && [ -e "$1" ]; do
 		[ $tries -lt 200 ] || {{ echo 'its guard does not take the decision' >&2; return 1; }}
 		tries=$((tries + 1))
 		sleep 0.3

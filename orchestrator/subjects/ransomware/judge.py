@@ -14,8 +14,7 @@ from attrs import Factory, asdict, astuple, define, frozen
 from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.ransomware.samples import Damage
 from orchestrator.subjects.ransomware.watch import ClientWatch, Reader
-from states.subjects.ransomware.incident import Client, Touch
-from states.subjects.ransomware.mass_change import MassChange
+from states.subjects.ransomware.incident import Client, MassChange, Touch
 from states.subjects.versions.room import DAY_SECONDS
 
 MOST_QUEUED, MOST_WAIT_SECONDS = 100_000, 60.0

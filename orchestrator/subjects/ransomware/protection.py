@@ -17,7 +17,7 @@ from attrs import Factory, define, evolve
 
 from orchestrator.subjects.audit.events import FileEvent
 from orchestrator.subjects.audit.recorder import Recorder
-from orchestrator.subjects.ransomware import places, records
+from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.enforcer import Enforcer, Restrictions
 from orchestrator.subjects.ransomware.judge import Finding, Judge, Observations
 from orchestrator.subjects.ransomware.samples import read_sample
@@ -26,10 +26,16 @@ from orchestrator.subjects.versions.background import BackgroundWork, log
 from orchestrator.subjects.versions.peer import run_on_peer
 from orchestrator.subjects.versions.places import whole_version
 from orchestrator.subjects.versions.settings import GuardSettings
-from orchestrator.text.utc_time import format_utc
+from orchestrator.text.durations import format_utc
 from states.subjects.ransomware.damage import FileSample
-from states.subjects.ransomware.incident import Client, RansomwareIncident, merge_incidents
-from states.subjects.ransomware.mass_change import MARKED_SECONDS, MassChange, marked_versions
+from states.subjects.ransomware.incident import (
+    MARKED_SECONDS,
+    Client,
+    MassChange,
+    RansomwareIncident,
+    marked_versions,
+    merge_incidents,
+)
 from states.subjects.ransomware.problems import describe_incident
 
 MOST_EXAMPLES = 10
@@ -98,7 +104,7 @@ class Protection:
         if self.settings.invalid_users:  # there are shares
             self._recording.start(self.recorder.run)
             self._judging.start(self._judge_for_ever)
-        if self._is_unstored() or any(places.INBOX_DIR.glob("*.json")) or places.OBSERVED_FILE.exists():
+        if self._is_unstored() or any(records.INBOX_DIR.glob("*.json")) or records.OBSERVED_FILE.exists():
             self._storing.start(self._store)
         self._pass_on()
 
@@ -164,7 +170,7 @@ class Protection:
 
     def _store(self) -> None:
         """The inbox is emptied also if the system disk is full, because what it had holds from then on."""
-        inbox = list(places.INBOX_DIR.glob("*.json"))
+        inbox = list(records.INBOX_DIR.glob("*.json"))
         for path in inbox:
             self._adopt(map(RansomwareIncident.from_json, json.loads(path.read_bytes())))
         self._hear_other_node()
@@ -183,8 +189,8 @@ class Protection:
                 path.unlink()
 
     def _hear_other_node(self) -> None:
-        if places.OBSERVED_FILE.exists():
-            taken = places.OBSERVED_FILE.rename(places.OBSERVED_FILE.with_suffix(".read"))
+        if records.OBSERVED_FILE.exists():
+            taken = records.OBSERVED_FILE.rename(records.OBSERVED_FILE.with_suffix(".read"))
             heard = Observations.from_json(taken.read_text())
             self._keep_mass_changes(heard.mass_changes)
             for one in heard.findings:
@@ -194,7 +200,7 @@ class Protection:
     def _tell_other_node(self) -> None:
         while True:
             incidents, observed = told = self.incidents, self.observed
-            leave_observed = records.script_that_leaves(places.OBSERVED_FILE, observed.to_json())
+            leave_observed = records.script_that_leaves(records.OBSERVED_FILE, observed.to_json())
             run_on_peer(self.settings, self.node, f"{records.delivery_script(incidents)} && {leave_observed}")
             self._told, self._told_at = told, time.monotonic()
             if told == (self.incidents, self.observed):

@@ -15,7 +15,7 @@ from attrs import Factory, define
 
 from orchestrator.config.share import STATE_FOLDER
 from orchestrator.subjects.placing.on_node import opened
-from orchestrator.subjects.ransomware import places
+from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.compare import find_damage
 from orchestrator.subjects.ransomware.samples import NewFiles, read_sample
 from orchestrator.subjects.ransomware.watch import LEAD_SECONDS
@@ -58,7 +58,7 @@ class Undo:
 
     @property
     def _unfinished_file(self) -> Path:
-        return self.top / STATE_FOLDER / places.UNFINISHED_NAME
+        return self.top / STATE_FOLDER / records.UNFINISHED_NAME
 
     def _old_top(self, at: int) -> Path:
         return whole_version(self.mount, at)

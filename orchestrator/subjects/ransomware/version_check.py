@@ -12,7 +12,7 @@ from pathlib import Path
 
 from attrs import Factory, asdict, define, frozen
 
-from orchestrator.subjects.ransomware import places
+from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.compare import damage_up_to_alarm
 from orchestrator.subjects.ransomware.protection import Protection
 from orchestrator.subjects.versions.answers import NodeError
@@ -45,7 +45,7 @@ class Compared:
     def read(cls) -> Compared:
         """Without a record, the newest version is taken for good."""
         try:
-            found = json.loads(read_note(places.COMPARED_FILE))
+            found = json.loads(read_note(records.COMPARED_FILE))
             return cls(int(found["at"]), tuple((str(one[0]), float(one[1]), int(one[2])) for one in found["suspects"]))
         except (ValueError, KeyError, TypeError, IndexError):
             return cls()
@@ -86,8 +86,8 @@ class VersionCheck:
             self._comparing.start(lambda: self._compare(old, new))
 
     def _note(self, compared: Compared) -> None:
-        places.FOLDER.mkdir(0o700, parents=True, exist_ok=True)
-        replace_file(places.COMPARED_FILE, json.dumps(asdict(compared)))
+        records.FOLDER.mkdir(0o700, parents=True, exist_ok=True)
+        replace_file(records.COMPARED_FILE, json.dumps(asdict(compared)))
         self.compared = compared
 
     def _compare(self, old: int, new: int) -> None:

@@ -11,8 +11,7 @@ from attrs import Factory, define
 from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.ransomware.samples import Damage, NewFiles
 from states.subjects.ransomware.damage import ALARM_WEIGHT, FileSample, is_in_backup_bundle, weigh_by_size, weigh_damage
-from states.subjects.ransomware.incident import Client, Touch
-from states.subjects.ransomware.mass_change import MASS_SECONDS, MASS_WEIGHT
+from states.subjects.ransomware.incident import MASS_SECONDS, MASS_WEIGHT, Client, Touch
 from states.subjects.versions.room import DAY_SECONDS
 
 TRIES_AFTER_SECONDS = (0.1, 0.5, 2.0, 10.0, 60.0)

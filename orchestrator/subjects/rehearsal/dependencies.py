@@ -7,6 +7,7 @@ and so did this node when it last served. Anything else is untried.
 from __future__ import annotations
 
 import json
+from itertools import chain
 from pathlib import Path
 
 from attrs import Factory, define
@@ -15,7 +16,7 @@ from orchestrator.config.service import full_systemd_unit_name
 from orchestrator.durable_files import write_atomically
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.subjects.rehearsal.node_calls import TrialRunner
-from orchestrator.subjects.rehearsal.trials import NETWORK, folders_down_to, ports_of_units
+from orchestrator.subjects.rehearsal.trials import NETWORK, folders_down_to, ports_of_units, units_of_layers
 from orchestrator.subjects.service.health_checks import NFS_PORT, SMB_PORT
 from orchestrator.text.node_records import RECORD_PATHS
 from states.diagnosis.formatting import join_with_and
@@ -105,3 +106,23 @@ class DependencyComparer:
         call = ("print_network", section.address.partition("/")[0], section.interface or "-", ports)
         calls: dict[Call, str] = {("print_folders_above", section.mount): section.mount, call: section.address}
         return [one for one, subject in calls.items() if subject]
+
+
+async def find_changed_units(runner: TrialRunner, node: str, peer: str) -> FailedTrial | None:
+    """Return a failure if a unit's files have changed since it started and differ from the peer's. A change that was
+    made on both nodes is taken to be meant, as an update is."""
+    units = tuple(chain.from_iterable(units_of_layers(runner.config, node)))
+    changed = await runner.read_dependencies(node, [("print_files_changed_since_start", *units)])
+    theirs = await runner.read_dependencies(peer, [("print_unit_files", *units)]) if changed else None
+    if (
+        not changed
+        or theirs is None
+        or not (names := sorted(one for one in changed if changed[one] != theirs.get(one)))
+    ):
+        return None
+    return FailedTrial(
+        "has never started with its present settings",
+        f"it differs from {peer} in {join_with_and(names[:4])}",
+        f"make that the same as on {peer}. If it has to differ, try it: stop this node with `orchestrate down --node {node}`",
+        at_boot=True,
+    )

@@ -14,12 +14,11 @@ from orchestrator.config import Config
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.node import look, next_kernel
 from orchestrator.node.redacting_transport import SecretRedactor
-from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.node_call import call_node, run_program
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.rehearsal.trials import Trial
 from orchestrator.text.output_sections import BUSY_LINE
-from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
+from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts, strip_shell_comments
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, CommandNotSent, Outcome, Transport
 

@@ -15,13 +15,12 @@ from attrs import Factory, define, frozen
 
 from orchestrator.backoff import backoff_seconds
 from orchestrator.node.lease import is_supervisor_holder
-from orchestrator.subjects.rehearsal.changed_units import find_changed_units
-from orchestrator.subjects.rehearsal.dependencies import BEGAN, ENDED, DependencyComparer
+from orchestrator.subjects.rehearsal.dependencies import BEGAN, ENDED, DependencyComparer, find_changed_units
 from orchestrator.subjects.rehearsal.marker import MarkerComparer, old_copy_failure
 from orchestrator.subjects.rehearsal.node_calls import TrialRunner
 from orchestrator.subjects.rehearsal.record import format_record, write_record
-from orchestrator.subjects.rehearsal.reserve import keep_reserve
 from orchestrator.subjects.rehearsal.system_changes import SystemChanges
+from orchestrator.subjects.rehearsal.system_disk import keep_reserve
 from orchestrator.subjects.rehearsal.trials import Pace, Trial, trials_of_node
 from orchestrator.text.node_records import RECORD_PATHS
 from states.model.state_enums import DiskState, Role

@@ -1,14 +1,15 @@
-"""`cman_tool status` and `fence_tool ls` as values.
-
-Facts: cluster 3's `cman_tool` and `fence_tool` (texts: fixtures/captures/rhcs). A text that is cut off, or is something
-else, is None: it says neither "member" nor "gone".
-"""
+"""Reads what cman and rgmanager say of the cluster, its members and its services."""
 
 from __future__ import annotations
 
 import re
 
 from attrs import frozen
+
+# `cman_tool status` and `fence_tool ls` as values.
+#
+# Facts: cluster 3's `cman_tool` and `fence_tool` (texts: fixtures/captures/rhcs). A text that is cut off, or is
+# something else, is None: it says neither "member" nor "gone".
 
 
 @frozen
@@ -86,3 +87,61 @@ def parse_fence_domain(text: str) -> FenceDomain | None:
     if not waits or not all(re.fullmatch(r"[0-9]{1,9}", one) for one in members) or len(members) != int(numbers[0]):
         return None
     return FenceDomain(tuple(map(int, members)), int(numbers[1]), int(numbers[2]), int(numbers[3]), waits)
+
+
+# Reads `clustat`: what rgmanager knows of members and of its services. Its exit code adds nothing to its text.
+#
+# Facts: outputs of RHEL 6 (fixtures/captures/rhcs). Member names are cut off at the width of the terminal, so they do
+# not identify a node.
+
+
+@frozen
+class ClusterMember:
+    """A line of the upper table. `flags`: Online or Offline, Local, rgmanager, Estranged, ..."""
+
+    name: str
+    number: int
+    flags: frozenset[str]
+
+
+@frozen
+class RgmanagerService:
+    """A line of the lower table. `owner`: the last one, where it does not run now. `state`: started, stopped, failed,
+    disabled, ..."""
+
+    name: str
+    owner: str
+    state: str
+
+
+@frozen
+class ClustatOutput:
+    """The whole output. `quorate`: as clustat says."""
+
+    quorate: bool
+    members: tuple[ClusterMember, ...]
+    services: tuple[RgmanagerService, ...]
+
+    @property
+    def has_local_rgmanager(self) -> bool:
+        """True if rgmanager runs here and has joined. Only then does the state of a service mean anything."""
+        return any({"Local", "rgmanager"} <= one.flags for one in self.members)
+
+
+MEMBER = re.compile(r" ?(\S+) +([0-9]{1,9}) ((?:Online|Offline)(?:, [\w ]+)*)")
+SERVICE = re.compile(r" ?((?:service|vm):\S+) +(\S+|\([^()\n]*\)) +([a-z]+(?: \([a-z]+\))?)")
+
+
+def parse_clustat(text: str) -> ClustatOutput | None:
+    """Parse `clustat`; None if the text is not complete. Without cman it prints a sentence instead."""
+    said = re.search(r"^Member Status: (Quorate|Inquorate)\b", text, re.MULTILINE)
+    if said is None:
+        return None
+    lines = [line.rstrip() for line in text.splitlines()]
+    members = [row for row in map(MEMBER.fullmatch, lines) if row is not None]
+    services = [row for row in map(SERVICE.fullmatch, lines) if row is not None]
+    return ClustatOutput(
+        said[1] == "Quorate",
+        tuple(ClusterMember(row[1], int(row[2]), frozenset(row[3].split(", "))) for row in members),
+        tuple(RgmanagerService(row[1], row[2].strip("()"), row[3]) for row in services),
+    )

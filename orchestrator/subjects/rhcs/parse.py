@@ -25,16 +25,15 @@ from orchestrator.layers.state_reader_helpers import (
     is_daemon_running,
 )
 from orchestrator.subjects.cluster.parse import lockspace_names, orphaned_lockspaces_state, stopped_lockspaces
-from orchestrator.subjects.rhcs.clustat import parse_clustat
 from orchestrator.subjects.rhcs.cluster_conf import (
     cluster_conf_problems,
     config_version_of,
     parse_cluster_conf,
     with_config_version,
 )
-from orchestrator.subjects.rhcs.cman import CmanStatus, parse_cman_status, parse_fence_domain
+from orchestrator.subjects.rhcs.cman import CmanStatus, parse_clustat, parse_cman_status, parse_fence_domain
 from orchestrator.subjects.rhcs.files import CLUSTER_CONF, render_lvm_filter
-from orchestrator.subjects.samba.parse import smbd_state
+from orchestrator.subjects.samba.layers import smbd_state
 from orchestrator.subjects.setup.parse import installed_packages_state
 from orchestrator.text.output_sections import OutputSections
 from states.model.distributions import package_of_rhel_6

@@ -2,21 +2,87 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 
 from orchestrator.config import Config
+from orchestrator.config.share import HIDDEN_FOLDERS
+from orchestrator.config.stack_sections import SambaSection
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.subjects.ctdb.files import durable_handle_lines
 from orchestrator.subjects.domain.settings import domain_global_lines
+from orchestrator.subjects.flusher.on_node.reports import MARK, UNFLUSHED
 from orchestrator.subjects.flusher.samba_lines import flusher_global_lines, takes_modules
-from orchestrator.subjects.samba.rpc_daemon import rpc_daemon_files
-from orchestrator.subjects.samba.safeguard_lines import lacks_only_safeguards
 from orchestrator.subjects.samba.share_lines import PRIVATE_FOLDER_SCRIPT, guest_lines, share_lines
 from orchestrator.subjects.users.settings import identity_global_lines, restricting_section
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
+
+# Keeps samba-dcerpcd running beside a clustered smbd. It passes name lookups and password changes to its workers.
+#
+# If smbd starts it on demand, it runs nine programs for the first request after each idle minute, and drops that
+# request if its worker needs more than 10 s to start. A daemon has no such limit. If the daemon ends, smbd starts it
+# on demand again.
+
+
+ON_DEMAND = "rpc start on demand helpers"
+DROP_IN = f"""\
+# {GENERATED_FILE_NOTICE}
+# Starts samba-dcerpcd, unless smb.conf says that you do. It listens only on this node, and it ends with smbd.
+[Service]
+ExecStartPost=-/bin/sh -c 'unset NOTIFY_SOCKET; \\
+    testparm -s --parameter-name="{ON_DEMAND}" 2>/dev/null | grep -qx Yes && \\
+    exec /usr/libexec/samba/samba-dcerpcd --foreground --libexec-rpcds --option="{ON_DEMAND}=no" \\
+    --option=interfaces=lo --option="bind interfaces only=yes" &'
+"""
+
+
+def rpc_daemon_files(config: Config) -> Iterator[NodeFile]:
+    """Yield the drop-in for smbd's unit that starts samba-dcerpcd. It is used only with ctdb's addresses, because smbd
+    then starts before clients wait for it. It also needs the usual smb.conf, because the daemon reads that file."""
+    if (
+        config.samba.clustering == "ctdb"
+        and config.samba.addresses
+        and config.samba.smb_conf == SambaSection().smb_conf
+    ):
+        yield NodeFile(PLACES["SMBD_DROP_IN"], DROP_IN, ours=True)
+
+
+# Tells whether a node's shares differ from cluster.toml only by safeguards that they lack. `up` adds those unasked.
+
+
+MODULES = ("fileid", "full_audit", "syncops")
+SAFEGUARD = re.compile(
+    rf"full_audit:(prefix = {MARK}\|.*|success = .*|failure = none|syslog = no)"
+    r"|strict sync = yes|sync always = yes|syncops:onmeta = no|smb encrypt = desired"
+    rf"|veto files = /{re.escape('/'.join(HIDDEN_FOLDERS))}/"
+    r"|socket options = .*TCP_USER_TIMEOUT=\d+"
+    r"|include = \S+/(audit|flusher|ransomware)/\S+"
+    rf"|include = {re.escape(PLACES['CLOSED_CONF'])}"
+)
+OUR_OPERATIONS = "full_audit:success = create_file renameat unlinkat"
+
+
+def lacks_only_safeguards(wanted: str, found: str) -> bool:
+    """Both are texts of the file with the shares."""
+    wants, has = set(_settings(wanted)), set(_settings(found))
+    is_kept = all(line.startswith(OUR_OPERATIONS) and f"{MARK}|" in wanted for _, line in has - wants)
+    return is_kept and all(SAFEGUARD.fullmatch(line) for _, line in wants - has)
+
+
+def _settings(text: str) -> Iterator[tuple[str, str]]:
+    """Yield each line with its section. A list of modules lacks ours, because their options stand for them."""
+    section = ""
+    for line in filter(None, map(str.strip, text.split("\n"))):
+        section = line if line.startswith("[") else section
+        key, _, value = line.partition(" = ")
+        if key == "vfs objects":
+            yield section, f"{key} = {' '.join(one for one in value.replace(',', ' ').split() if one not in MODULES)}"
+        else:
+            yield section, line.replace(UNFLUSHED, "")
+
 
 SAMBA_ORIGIN = "# written by orchestrate from cluster.toml; included by smb.conf, which is yours"
 CLUSTERED = (

@@ -1,4 +1,4 @@
-"""How the layers of this subject are read, started and stopped."""
+"""smbd as a layer: how its state is read, and how it is started."""
 
 from __future__ import annotations
 
@@ -6,12 +6,53 @@ from collections.abc import Iterator
 
 from attrs import evolve
 
-from orchestrator.layers.layer_driver_types import Call, ExpectedStack, Subject, call, systemd_wants_symlink_patterns
-from orchestrator.layers.state_reader_helpers import debian_unit_of, make_systemd_layer_driver
-from orchestrator.subjects.ctdb.versions import smbd_version
-from orchestrator.subjects.samba import files, parse, steps
+from orchestrator.layers.layer_driver_types import (
+    Call,
+    ExpectedStack,
+    LayerStep,
+    Subject,
+    call,
+    systemd_wants_symlink_patterns,
+)
+from orchestrator.layers.state_reader_helpers import (
+    FAILED,
+    STARTING,
+    UP,
+    StateAndDetail,
+    debian_unit_of,
+    make_systemd_layer_driver,
+)
+from orchestrator.subjects.ctdb.parse import smbd_version
+from orchestrator.subjects.samba import files
+from orchestrator.subjects.samba.vfs_modules import mounts_with_added_modules
+from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.distributions import SAMBA_UNITS, all_unit_names
+
+
+def start_samba_argv(to: LayerStep) -> Call:
+    """Start smbd, once its shares have all their modules."""
+    if to.config.samba.smb_conf in to.config.cluster.own_files:
+        return ("start_smbd",)
+    return "start_samba", to.config.samba.smb_conf, *mounts_with_added_modules(to.config)
+
+
+def smbd_state(sections: OutputSections) -> StateAndDetail:
+    """The state of smbd, with the number of its clients."""
+    if sections.get("smbd-unclustered") is not None:
+        return FAILED, "smbd was started without ctdb, so it shares no locks"
+    if sections.get("smbd-hangs") is not None:
+        return FAILED, "smbd takes a connection, and does not answer"
+    if sections.get("smbd-deaf") is not None:
+        return STARTING, "smbd runs, and does not listen on port 445"
+    count = count_smb_sessions(sections)
+    return UP, f"smbd runs, {'?' if count is None else count} open sessions"
+
+
+def count_smb_sessions(sections: OutputSections) -> int | None:
+    """How many clients smbd has: a count for IPv4, and one for IPv6."""
+    counts = (sections.get("sessions") or "").split()
+    return sum(map(int, counts)) if counts and all(map(str.isdecimal, counts)) else None
 
 
 def _look_calls(expected: ExpectedStack) -> Iterator[Call]:
@@ -32,7 +73,7 @@ def _boot_links(expected: ExpectedStack) -> tuple[str, ...]:
 
 
 SMBD = make_systemd_layer_driver(
-    debian_unit_of("samba"), steps.start_samba_argv, call("stop_samba"), parse.smbd_state, program=smbd_version
+    debian_unit_of("samba"), start_samba_argv, call("stop_samba"), smbd_state, program=smbd_version
 )
 SAMBA = Subject(
     layers={

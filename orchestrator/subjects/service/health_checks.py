@@ -10,11 +10,9 @@ import shlex
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.config.health_check_section import URL
-from orchestrator.config.service import ServiceSection, full_systemd_unit_name
-from orchestrator.text.first_requests import NFS_REQUEST, SMB_REQUEST
+from orchestrator.config.service import URL, ServiceSection, full_systemd_unit_name
 from orchestrator.text.output_sections import BUSY_LINE
-from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import NFS_REQUEST, SMB_REQUEST, read_scripts
 from states.model.service_checks import CheckOutcome, CheckReply, CheckRound, CheckRoute
 
 SCRIPT = read_scripts("node/load.sh", "subjects/service/health_checks.sh")

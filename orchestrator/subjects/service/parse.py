@@ -7,17 +7,25 @@ import re
 import shlex
 from collections.abc import Callable, Iterable, Iterator
 
-from orchestrator.layers.expected_volume_and_service import ExpectedService
-from orchestrator.layers.layer_driver_types import ExpectedStack
-from orchestrator.layers.mount_point_files import parse_mount_point_files, unprotected_mount_point_notes
-from orchestrator.layers.own_files import OUR_SHARES
-from orchestrator.layers.state_reader_helpers import DOWN, FAILED, HUNG, STARTING, UNKNOWN, UP, StateAndDetail
+from orchestrator.layers.layer_driver_types import ExpectedService, ExpectedStack
+from orchestrator.layers.node_file import OUR_SHARES
+from orchestrator.layers.state_reader_helpers import (
+    DOWN,
+    FAILED,
+    HUNG,
+    STARTING,
+    UNKNOWN,
+    UP,
+    StateAndDetail,
+    parse_mount_point_files,
+    unprotected_mount_point_notes,
+)
 from orchestrator.subjects.setup.parse import missing_programs, packages_state
 from orchestrator.text.output_sections import OutputSections, parse_seconds
 from states.model.distributions import all_unit_names, program_providing_unit
 from states.model.facts import LayerFact
 from states.model.fullness import Fullness
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, advise_repair, orchestrate_command
 from states.model.state_enums import Layer
 

@@ -7,8 +7,7 @@ from collections.abc import Iterator
 from orchestrator.config import Config
 from orchestrator.config.mount_options import is_sync_unwanted, mount_options, options_for_shares
 from orchestrator.config.service import full_systemd_unit_name
-from orchestrator.layers.expected_volume_and_service import ExpectedService
-from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
+from orchestrator.layers.layer_driver_types import Call, ExpectedService, ExpectedStack, LayerStep
 from orchestrator.subjects.connections.steps import with_tickles
 from states.model.step_kinds import Action
 

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from orchestrator.layers.layer_driver_types import Call, LayerDriver, LayerStep, Subject, systemd_wants_symlink_patterns
-from orchestrator.layers.node_file import files_as_shell_arguments
-from orchestrator.layers.own_files import is_own_file
+from orchestrator.layers.node_file import files_as_shell_arguments, is_own_file
 from orchestrator.layers.state_reader_helpers import fact_reader
 from orchestrator.layers.unit_names_script import UNIT_NAMES_SCRIPT
-from orchestrator.subjects.exports.leftovers import with_leftover_exports
+from orchestrator.subjects.exports.layers import with_leftover_exports
 from orchestrator.subjects.setup.parse import config_files_state, packages_state
 from orchestrator.text.read_shell_scripts import read_scripts
 

@@ -6,8 +6,7 @@ import re
 from collections.abc import Callable
 
 from orchestrator.layers.layer_driver_types import ExpectedStack
-from orchestrator.layers.node_file import LVM_CONF, summarize_file_diff
-from orchestrator.layers.own_files import is_own_file, why_own_file_does_not_fit
+from orchestrator.layers.node_file import LVM_CONF, is_own_file, summarize_file_diff, why_own_file_does_not_fit
 from orchestrator.layers.state_reader_helpers import DOWN, FAILED, UNKNOWN, UP, StateAndDetail
 from orchestrator.text.output_sections import OutputSections
 from states.model.distributions import DEBIAN, parse_os_release

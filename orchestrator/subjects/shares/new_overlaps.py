@@ -9,7 +9,7 @@ from attrs import evolve
 from orchestrator.config import Config
 from orchestrator.config.share import EVERY_USER, ShareSection
 from orchestrator.config.share_access import Overlap, find_overlaps
-from orchestrator.layers.own_files import OUR_SHARES
+from orchestrator.layers.node_file import OUR_SHARES
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.subjects.exports.files import EXPORTS, escaped_path
 from orchestrator.subjects.samba.share_lines import AUTHENTICATED_USERS_SID, EVERYONE_SID

@@ -2,15 +2,37 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Sequence
+
 from orchestrator.node_call import ask_each
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
-from orchestrator.subjects.smart.figures import disk_figures
-from orchestrator.subjects.smart.nodes import DiskNodes
+from orchestrator.subjects.smart.look import DiskNodes
 from states.model.state_enums import Direction
-from states.subjects.smart.disk_findings import disk_notes
 from states.subjects.smart.facts import Disk, NodeDisks
-from states.subjects.smart.problems import ALARM_KINDS, Copies, disk_problems
+from states.subjects.smart.problems import ALARM_KINDS, Copies, disk_health, disk_notes, disk_problems
 from states.subjects.smart.self_tests import choose_self_tests
+
+
+def disk_figures(nodes: Sequence[NodeDisks], tolerated: Collection[str]) -> dict[str, object]:
+    """None stands for a value that a disk does not report."""
+    disks = [
+        {
+            "node": node.node,
+            "disk": disk.name,
+            "model": disk.label[0],
+            "serial": disk.label[1],
+            "health": disk_health(disk, tolerated).value,
+            "celsius": disk.smart.celsius,
+            "unreadable_sectors": disk.smart.unreadable_sectors,
+            "replaced_sectors": disk.smart.replaced_sectors,
+            "uncorrected_errors": disk.smart.uncorrected_errors,
+            "wear": None if disk.smart.percent_used is None else disk.smart.percent_used / 100,
+        }
+        for node in nodes
+        for disk in node.disks
+    ]
+    arrays = [{"node": node.node, "array": one.name, "missing": one.missing} for node in nodes for one in node.arrays]
+    return {name: rows for name, rows in (("disks", disks), ("arrays", arrays)) if rows}
 
 
 async def ask_disks(question: Question, root: str = "") -> Answer:

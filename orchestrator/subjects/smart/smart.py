@@ -10,7 +10,7 @@ from typing import Any
 from attrs import evolve, frozen
 
 from orchestrator.subjects.smart import counts
-from orchestrator.subjects.smart.json_values import list_at, number_at, text_at, value_at
+from orchestrator.subjects.smart.counts import list_at, number_at, text_at, value_at
 from states.subjects.smart.facts import Smart
 
 SLEEPS_CODE, TIMEOUT_CODES = 3, (124, 137)

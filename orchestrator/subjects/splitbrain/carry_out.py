@@ -13,7 +13,7 @@ from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.engine import Engine
 from orchestrator.run.journal import Journal, last_known_identifiers
 from orchestrator.subjects.splitbrain.archive_room import ArchiveRoom
-from orchestrator.subjects.splitbrain.assessment_json import assessment_as_json
+from orchestrator.subjects.splitbrain.assess import assessment_as_json
 from orchestrator.subjects.splitbrain.file_changes import FileReport
 from orchestrator.subjects.splitbrain.power_cycle import VictimPowerCycler, recovery_with_hung_victim
 from orchestrator.subjects.splitbrain.report import (

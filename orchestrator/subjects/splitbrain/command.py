@@ -33,19 +33,16 @@ from orchestrator.subjects.splitbrain.archive import free_bytes
 from orchestrator.subjects.splitbrain.archive_room import (
     ArchiveRoom,
 )
-from orchestrator.subjects.splitbrain.assess import assess_resources
-from orchestrator.subjects.splitbrain.assessment_json import assessment_as_json
-from orchestrator.subjects.splitbrain.cancel_victim_choice import withdraw_victim
+from orchestrator.subjects.splitbrain.assess import assess_resources, assessment_as_json
 from orchestrator.subjects.splitbrain.carry_out import (
     SaveOptions,
 )
-from orchestrator.subjects.splitbrain.discard_consent import refuse_if_split_unknown
+from orchestrator.subjects.splitbrain.discard_consent import refuse_if_split_unknown, withdraw_victim
 from orchestrator.subjects.splitbrain.file_changes import FileReport
 from orchestrator.subjects.splitbrain.print_file_report import print_file_table
-from orchestrator.subjects.splitbrain.print_plan import print_split_brain_assessment
+from orchestrator.subjects.splitbrain.print_plan import describe_served, print_split_brain_assessment
 from orchestrator.subjects.splitbrain.recover import RecoveryRequest, list_differing_files, recover
 from orchestrator.subjects.splitbrain.report import archive_folder_name, how_to_get_files_back
-from orchestrator.subjects.splitbrain.served import describe_served
 from orchestrator.subjects.up_down.command import print_run_outcome
 from states.diagnosis import diagnose_without_evidence
 from states.machines.resource import worst_pair

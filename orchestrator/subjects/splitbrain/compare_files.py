@@ -28,6 +28,7 @@ from orchestrator.subjects.splitbrain.file_changes import (
     count_unowned_blocks,
     owned_blocks,
 )
+from orchestrator.subjects.splitbrain.file_tree import FileEntry, FileTree
 from orchestrator.subjects.splitbrain.file_tree_parser import TreeError, gunzip
 from orchestrator.subjects.splitbrain.node_commands_for_saving import DUMP_SECONDS
 from orchestrator.subjects.splitbrain.node_disk import (
@@ -39,11 +40,40 @@ from orchestrator.subjects.splitbrain.node_disk import (
     NodeDisk,
     run_concurrently,
 )
-from orchestrator.subjects.splitbrain.parting import blocks_changed_since_parting
 from orchestrator.subjects.splitbrain.save_request import VictimAndSurvivor, volume_numbers
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.model.size_format import format_size
+
+# Finds what each side has changed from the two trees alone, for a split whose start DRBD no longer knows. Pure.
+#
+# A file that has the same inode and the same ctime on both sides was last changed while the nodes were still
+# connected. So they parted after the latest such ctime, and each file with a later one may be its side's own work.
+# Unrelated disks have no such file, and all of their files count.
+
+
+def blocks_changed_since_parting(one: FileTree, other: FileTree) -> tuple[Extents, Extents]:
+    """Return, for each tree, the blocks of the files that its side may have changed alone."""
+    together_at = _last_common_change(one, other)
+    blocks: tuple[list[BlockRun], list[BlockRun]] = [], []
+    for entries in one.paired_with(other):
+        for entry, found in () if _is_common(*entries) else zip(entries, blocks, strict=True):
+            if entry is not None and (together_at is None or entry.ctime >= together_at):
+                found.extend(entry.blocks if entry.own is None else (*entry.blocks, (entry.own, 1)))
+    return Extents.from_runs(blocks[0]), Extents.from_runs(blocks[1])
+
+
+def _is_common(one: FileEntry | None, other: FileEntry | None) -> bool:
+    return one is not None and other is not None and one.inode == other.inode and one.has_same_stat(other)
+
+
+def _last_common_change(one: FileTree, other: FileTree) -> int | None:
+    """A common file from after the last difference has its time from a clock that was wrong, and does not count."""
+    differing = (entry for pair in one.paired_with(other) if not _is_common(*pair) for entry in pair if entry)
+    last_difference = max((entry.ctime for entry in differing), default=0)
+    common = (pair[0] for pair in one.paired_with(other) if pair[0] and _is_common(*pair))
+    return max((entry.ctime for entry in common if entry.ctime < last_difference), default=None)
+
 
 COARSE_COMPARE_BLOCKS = 64
 """Blocks that are compared as one at first."""

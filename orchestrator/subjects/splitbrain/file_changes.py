@@ -16,8 +16,13 @@ from typing import Any
 from attrs import evolve, field, frozen
 
 from orchestrator.subjects.splitbrain.extents import BLOCK_BYTES, SECTOR_BYTES, BlockRun, Extents
-from orchestrator.subjects.splitbrain.file_layout import sectors_that_may_differ, sectors_with_data
-from orchestrator.subjects.splitbrain.file_tree import FileEntry, FileTree, as_file_tree
+from orchestrator.subjects.splitbrain.file_tree import (
+    FileEntry,
+    FileTree,
+    as_file_tree,
+    sectors_that_may_differ,
+    sectors_with_data,
+)
 
 
 class FileChangeKind(Enum):

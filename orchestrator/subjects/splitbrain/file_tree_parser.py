@@ -18,8 +18,14 @@ from typing import IO
 from attrs import define, field, frozen
 
 from orchestrator.subjects.splitbrain.extents import SECTOR_BYTES, BlockRun, Extents
-from orchestrator.subjects.splitbrain.file_layout import LARGE_FILE_BYTES, NOWHERE, PIECE, blocks_covering_sectors
-from orchestrator.subjects.splitbrain.file_tree import FileEntry, FileTree
+from orchestrator.subjects.splitbrain.file_tree import (
+    LARGE_FILE_BYTES,
+    NOWHERE,
+    PIECE,
+    FileEntry,
+    FileTree,
+    blocks_covering_sectors,
+)
 from orchestrator.subjects.splitbrain.lvm_metadata import LinearSegment
 
 EXTENT = re.compile(rb" *\d+: *(\d+)\.\. *(\d+): *(\d+)\.\. *\d+: *(\d+): *(?:\d+:)? *([a-z0-9_,]*)\n")

@@ -22,8 +22,7 @@ from orchestrator.durable_files import fsync_folder
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.subjects.splitbrain.archive import compress_if_worthwhile, translate_disk_errors
 from orchestrator.subjects.splitbrain.extents import SECTOR_BYTES, Extents
-from orchestrator.subjects.splitbrain.file_layout import sectors_with_data
-from orchestrator.subjects.splitbrain.file_tree import FileEntry
+from orchestrator.subjects.splitbrain.file_tree import FileEntry, sectors_with_data
 from orchestrator.subjects.splitbrain.node_commands_for_saving import ProgressCallback
 from orchestrator.subjects.splitbrain.node_disk import STALL_SECONDS, WALK_TIMEOUT_SECONDS, CannotInspectError, NodeDisk
 from states.model.goal import Refused

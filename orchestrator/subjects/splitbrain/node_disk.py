@@ -26,8 +26,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import complaint_of, run_program, stream_program
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.splitbrain.extents import BLOCK_BYTES, SECTOR_BYTES, Extents
-from orchestrator.subjects.splitbrain.file_layout import SECTORS_PER_BLOCK
-from orchestrator.subjects.splitbrain.file_tree import FileTree
+from orchestrator.subjects.splitbrain.file_tree import SECTORS_PER_BLOCK, FileTree
 from orchestrator.subjects.splitbrain.file_tree_parser import (
     MOST_TEXT,
     MOST_WALK_TEXT,

@@ -10,7 +10,7 @@ import anyio
 from attrs import frozen
 
 from orchestrator.errors import RefusedError
-from orchestrator.layers.step_context import StepContext
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import LeaseHolder, hold_lease

@@ -21,7 +21,7 @@ from orchestrator.durable_files import write_atomically
 from orchestrator.errors import StepFailedError
 from orchestrator.run.journal import COPIED_KEY, Record, read_records, records_newest_first
 from orchestrator.subjects.splitbrain.archive import Archive
-from orchestrator.subjects.splitbrain.assessment_json import assessment_as_json, identifiers_from_json
+from orchestrator.subjects.splitbrain.assess import assessment_as_json, identifiers_from_json
 from orchestrator.subjects.splitbrain.saved_files import FILE_LIST_NAME
 from orchestrator.subjects.splitbrain.volume_archives import VolumeArchives
 from states.machines.resource_pair import CRASH_OVERCOUNT_NOTE

@@ -28,7 +28,7 @@ from orchestrator.subjects.splitbrain.manifest import ChangedBlocks, Manifest
 from orchestrator.subjects.splitbrain.node_commands_for_saving import MAX_RUNS
 from orchestrator.subjects.splitbrain.save_request import LARGE_DISK_BYTES, SaveRequest
 from states.model.goal import Refused
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 
 MEBIBYTE = 1024 * 1024
 LONG_READ_KIB = 20 * MEBIBYTE

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from ipaddress import IPv4Address, IPv4Interface
 
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.subjects.symptoms.ask import ask_node, ask_nodes
+from orchestrator.subjects.symptoms.kernel_lines import ask_node, ask_nodes
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem

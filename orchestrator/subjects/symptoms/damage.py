@@ -8,8 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from attrs import asdict
 
 from orchestrator.node_call import NodeShell, ask_each
-from orchestrator.subjects.symptoms.ask import SCRIPT
-from orchestrator.subjects.symptoms.kernel_lines import Line
+from orchestrator.subjects.symptoms.kernel_lines import SCRIPT, Line
 from orchestrator.transport import Transport
 from states.subjects.symptoms.facts import FileSystemErrors
 

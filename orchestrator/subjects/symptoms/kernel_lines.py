@@ -1,11 +1,18 @@
-"""Reads a node's kernel log: why connections broke, what file systems complain of, and what came with a failure. Pure."""
+"""Asks a node with the functions of `look.sh`, and reads its kernel log: why connections broke, and what file systems
+report."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+import shlex
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from orchestrator.drbd.kernel_log import STAMP
+from orchestrator.drbd.connection_log import STAMP
+from orchestrator.node_call import ask_each, script_output
+from orchestrator.remote_command import CommandEffect
+from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.transport import Transport
 from states.subjects.symptoms.facts import BreakCause, ConnectionBreak
 
 Line = tuple[float, str]
@@ -68,3 +75,24 @@ def lines_of_last(seconds: float, lines: Sequence[Line]) -> list[str]:
     """What is worth quoting of the end of the log."""
     recent = (words for at, words in lines if at >= lines[-1][0] - seconds and words and not ROUTINE.search(words))
     return list(dict.fromkeys(recent))[-QUOTED_LINES:]
+
+
+SCRIPT = read_scripts("subjects/symptoms/look.sh")
+LIMIT_SECONDS = 20.0
+Calls = Sequence[tuple[str, ...]]
+
+
+async def ask_node(
+    transport: Transport, node: str, calls: Calls, effect: CommandEffect = CommandEffect.READ
+) -> OutputSections:
+    """What the calls print. An answer that is not whole has no sections."""
+    if not calls:
+        return OutputSections()
+    script = "\n".join((SCRIPT, *map(shlex.join, calls), "end_symptoms"))
+    sections = OutputSections.parse(await script_output(transport, node, script, effect=effect, limit=LIMIT_SECONDS))
+    return sections if sections.whole else OutputSections()
+
+
+async def ask_nodes(transport: Transport, calls: Mapping[str, Calls]) -> dict[str, OutputSections]:
+    """The same on several nodes at once."""
+    return await ask_each(calls, lambda node: ask_node(transport, node, calls[node]))

@@ -14,11 +14,11 @@ from orchestrator.errors import StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.subjects.shares.trial import try_shares_on_nodes
 from orchestrator.subjects.symptoms.addresses import find_taken_addresses
-from orchestrator.subjects.symptoms.ask import ask_node
 from orchestrator.subjects.symptoms.damage import lines_since_passed_check, parse_recorded_damage, record_damage
 from orchestrator.subjects.symptoms.failed_step import parse_recorded_failures
 from orchestrator.subjects.symptoms.kernel_lines import (
     Line,
+    ask_node,
     find_breaks,
     first_withdrawal,
     last_damage_report,

@@ -8,8 +8,7 @@ import anyio
 
 from orchestrator.drbd.events2 import parse_events2_line
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.subjects.symptoms.ask import ask_node
-from orchestrator.subjects.symptoms.kernel_lines import lines_of_last, parse_kernel_lines
+from orchestrator.subjects.symptoms.kernel_lines import ask_node, lines_of_last, parse_kernel_lines
 from states.model.facts import ClusterFacts
 from states.subjects.symptoms.facts import STALL_SECONDS, WaitingWrites
 

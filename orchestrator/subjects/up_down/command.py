@@ -35,14 +35,14 @@ from orchestrator.render import (
     print_status_and_next_step,
     print_wrapped,
 )
-from orchestrator.run.run_outcome import RunOutcome
+from orchestrator.run.progress_listener import RunOutcome
 from orchestrator.subjects.installation.in_force import REPLACE_FLAG
 from orchestrator.subjects.up_down.down import take_down
 from orchestrator.subjects.up_down.introduction import Introduction
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.restart import restart_nodes
 from orchestrator.subjects.up_down.up import bring_up
-from states.health.interrupted_restore import interrupted_restore_problems
+from states.health.last_tests import interrupted_restore_problems
 from states.health.resync_summary import running_resyncs
 from states.health.serving_summary import ServingState, summarize_serving
 from states.model.facts import ClusterFacts

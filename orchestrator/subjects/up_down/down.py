@@ -5,12 +5,12 @@ from __future__ import annotations
 import anyio
 
 from orchestrator.node.look_at_all import look_at_all_nodes
-from orchestrator.run.poll_interval import POLL_SECONDS
-from orchestrator.run.run_outcome import RunOutcome
+from orchestrator.run.engine_messages import POLL_SECONDS
+from orchestrator.run.progress_listener import RunOutcome
+from orchestrator.subjects.up_down.clients_get_in import share_broken_by_leaving
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.reach import reach_goal
 from orchestrator.subjects.up_down.restart import node_stopper
-from orchestrator.subjects.up_down.shares_before_move import share_broken_by_leaving
 from states.model.facts import ClusterFacts
 from states.model.profiles import NO_STACK
 from states.model.state_enums import Direction

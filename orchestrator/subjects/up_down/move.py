@@ -8,8 +8,8 @@ from attrs import evolve
 
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import OrchestrateError, RefusedError, failure
-from orchestrator.run.run_outcome import RunOutcome
-from orchestrator.subjects.up_down.clients_after_move import await_clients, refusal_to_finish, refusals_on
+from orchestrator.run.progress_listener import RunOutcome
+from orchestrator.subjects.up_down.clients_get_in import await_clients, refusal_to_finish, refusals_on
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.reach import reach_goal
 from states.model.facts import ClusterFacts

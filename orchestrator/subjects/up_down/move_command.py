@@ -9,8 +9,9 @@ from pathlib import Path
 
 import anyio
 import click
-from attrs import asdict
+from attrs import asdict, evolve
 
+from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli import completers
 from orchestrator.cli.common import (
     connect_to_nodes,
@@ -25,6 +26,7 @@ from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node_call import script_output
+from orchestrator.render.addresses import address_lines, addresses_to_json
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.subjects.clients.before_move import (
     OpenFiles,
@@ -33,16 +35,44 @@ from orchestrator.subjects.clients.before_move import (
     parse_open_files,
     protocols_of,
 )
-from orchestrator.subjects.comparison.differences import warn_of_differences
+from orchestrator.subjects.comparison.run import warn_of_differences
+from orchestrator.subjects.up_down.clients_get_in import (
+    await_clients,
+    refusal_to_finish,
+    require_shares_to_open_without,
+)
 from orchestrator.subjects.up_down.move import move_service
-from orchestrator.subjects.up_down.move_addresses_command import move_addresses
-from orchestrator.subjects.up_down.shares_before_move import require_shares_to_open_without
+from orchestrator.subjects.up_down.reach import run_to_goal
+from states.machines.addresses import recorded_move
 from states.machines.layer_state import node_to_run_service
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused, Step
 from states.model.profiles import layer_spec_by_name
-from states.model.state_enums import Layer
+from states.model.state_enums import Direction, Layer
 from states.model.step_kinds import Action
+
+
+def move_addresses(obj: dict[str, Path | None], config: Config, emptied: str, *, as_json: bool, quiet: bool) -> None:
+    """Take the addresses away from the node `emptied`, or give them back if `emptied` is "". Raises the errors of
+    `run_to_goal`, and RefusedError if a share or an export does not open afterwards."""
+    goal = evolve(config.build_goal(Direction.UP), empties=emptied, cluster="")
+    with open_invocation(obj, config, quiet=quiet) as typed:
+        if config.share:
+            before = anyio.run(typed.look)
+            returning = recorded_move(before).node
+            giver = emptied or next((one for one in config.storage_nodes if returning and one != returning), "")
+            anyio.run(require_shares_to_open_without, typed, before, giver, f"move addresses from {giver}")
+        _, facts, sent = run_to_goal(typed, goal, waits=False)
+        takers = [one for one in config.storage_nodes if one != emptied]
+        if closed := anyio.run(await_clients, typed, facts, takers, ""):
+            click.echo("\n".join(map(add_current_config_flag, address_lines(config, facts))), err=True)
+            raise RefusedError(refusal_to_finish("the move of the addresses", closed[0]))
+    if as_json:
+        click.echo(json.dumps(addresses_to_json(config, facts) | {"steps_sent": sent}))
+    elif not quiet:
+        nothing = f"{emptied} has given up its addresses already" if emptied else "no addresses have been moved"
+        for line in (*([] if sent else [f"Nothing to do: {nothing}."]), *address_lines(config, facts)):
+            click.echo(add_current_config_flag(line))
 
 
 class DowntimeMeasuringScreen(ProgressScreen):

@@ -16,9 +16,9 @@ from orchestrator.probes.probe import Question
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.engine import Engine, ResyncPatience
 from orchestrator.run.journal import last_known_identifiers
-from orchestrator.run.run_outcome import RunOutcome
-from orchestrator.subjects.connections.catch_up import record_connections
-from orchestrator.subjects.exports.leftovers import remove_leftover_exports
+from orchestrator.run.progress_listener import RunOutcome
+from orchestrator.subjects.connections.steps import record_connections
+from orchestrator.subjects.exports.layers import remove_leftover_exports
 from orchestrator.subjects.gfs2.cache_limit import install_cache_limit
 from orchestrator.subjects.gfs2.leaking_kernel import refuse_leaking_kernel
 from orchestrator.subjects.gfs2.probe import find_leaking_kernels
@@ -31,9 +31,9 @@ from orchestrator.subjects.installation.in_force import (
     refuse_downgrade,
     refuse_undoing,
 )
+from orchestrator.subjects.preparation.probe import find_sudo_rules
 from orchestrator.subjects.preparation.run import prepare_servers
 from orchestrator.subjects.preparation.section import PrepareSection
-from orchestrator.subjects.preparation.sudo_rule import find_sudo_rules
 from orchestrator.subjects.rehearsal.request import nodes_to_rehearse, rehearse_now
 from orchestrator.subjects.shares.findings import finish_shares
 from orchestrator.subjects.shares.new_overlaps import refuse_new_overlap
@@ -56,7 +56,7 @@ from states.model.remedy import UP
 from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
 from states.planning.plan import Plan, build_plan
-from states.planning.unfinished_work_summary import describe_unfinished_work
+from states.planning.plan_summary import describe_unfinished_work
 from states.subjects.installation.facts import Installed
 from states.subjects.installation.plan import installs
 from states.subjects.rehearsal.problems import rehearsal_problems

@@ -9,13 +9,13 @@ import anyio
 from orchestrator.errors import RefusedError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job_records import require_no_job
+from orchestrator.run.progress_listener import RunOutcome
 from orchestrator.run.reboot import refuse_unfit_boot
 from orchestrator.run.rolling_job import JobRequest, JobResult, NodeWork, run_rolling_job
-from orchestrator.run.run_outcome import RunOutcome
 from orchestrator.run.stop_node import NodeStopper
+from orchestrator.subjects.up_down.clients_get_in import require_shares_to_open_without
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.reach import reach_goal, run_to_goal
-from orchestrator.subjects.up_down.shares_before_move import require_shares_to_open_without
 from states.model.facts import ClusterFacts
 from states.model.goal import GoalReached
 from states.model.job import Job, JobKind

@@ -10,7 +10,7 @@ from orchestrator.config.digest import config_digest
 from orchestrator.errors import LeaseHeldError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.run.poll_interval import POLL_SECONDS, POLLS_PER_ETA
+from orchestrator.run.engine_messages import POLL_SECONDS, POLLS_PER_ETA
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.state_change_tracker import MoveTracker
 from states.model.facts import ClusterFacts
@@ -18,7 +18,7 @@ from states.model.goal import Goal, RunLedger
 from states.planning.decide import decide
 from states.planning.during_resync import is_wait_for_resync
 from states.subjects.installation.leadership import leaders_seen
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 
 LONGEST_POLL_SECONDS = 15.0
 NODE_RETURN_SECONDS = 1800.0

@@ -10,11 +10,11 @@ import anyio
 
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.errors import RefusedError
+from orchestrator.run.progress_listener import RunOutcome
 from orchestrator.run.rolling_job import JobRequest, NodeWork
-from orchestrator.run.run_outcome import RunOutcome
 from orchestrator.subjects.backup.nodes import nodes_with
 from orchestrator.subjects.backup.restore import restore_backup
-from orchestrator.subjects.preparation.sudo_rule import remove_sudo_rules
+from orchestrator.subjects.preparation.probe import remove_sudo_rules
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.reach import reach_goal, run_to_goal
 from orchestrator.subjects.up_down.restart import roll

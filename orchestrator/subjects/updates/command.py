@@ -33,7 +33,7 @@ from states.model.goal import Goal
 from states.model.job import JobKind
 from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
-from states.planning.unfinished_work_summary import describe_unfinished_work
+from states.planning.plan_summary import describe_unfinished_work
 from states.rules.jobs import job_to_resume, seen_jobs
 from states.subjects.updates.plan import NodeUpdates, nodes_to_update
 

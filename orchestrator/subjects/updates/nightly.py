@@ -27,8 +27,7 @@ from orchestrator.run.rolling_job import JobRequest, NodeWork, WorkOnNode, run_r
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.restart import node_stopper
 from orchestrator.subjects.updates.apt import download_updates, install_updates, look_for_held_updates
-from orchestrator.subjects.updates.held import note_setback
-from orchestrator.subjects.updates.hold_back import daemons_of
+from orchestrator.subjects.updates.hold_back import daemons_of, note_setback
 from orchestrator.subjects.updates.job import require_fitting_updates
 from states.health.serving_summary import summarize_serving
 from states.machines.rolling import Rolling

@@ -10,7 +10,7 @@ import time
 from orchestrator.config import Config
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.run.journal import Journal
-from orchestrator.subjects.updates.held import note_setback, read_held_updates
+from orchestrator.subjects.updates.hold_back import note_setback, read_held_updates
 from states.model.facts import ClusterFacts
 from states.rules.jobs import seen_nightly_job
 from states.subjects.updates.nightly import (

@@ -11,8 +11,8 @@ from orchestrator.node.lease import own_holder_id
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
-from orchestrator.subjects.ups.marks import PowerMarks
 from orchestrator.subjects.ups.nut import read_ups
+from orchestrator.subjects.ups.stop import PowerMarks
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.subjects.ups.facts import Power, UpsReading
 from states.subjects.ups.problems import (

@@ -8,12 +8,11 @@ from attrs import field, frozen
 
 from orchestrator.config import Config
 from orchestrator.errors import StepFailedError
-from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.node_call import ask_each, call_node, output_of, task_after_failure
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.users import settings
 from orchestrator.text.output_sections import OutputSections
-from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from orchestrator.transport import Outcome, Transport
 
 SCRIPT = strip_shell_comments(read_scripts(*settings.SCRIPTS, "subjects/users/users.sh"))

@@ -10,7 +10,7 @@ import re
 
 from attrs import frozen
 
-from orchestrator.drbd.kernel_log import STAMP
+from orchestrator.drbd.connection_log import STAMP
 from orchestrator.text.read_shell_scripts import read_scripts
 
 SCRIPT = read_scripts("subjects/verify/look_verify.sh")

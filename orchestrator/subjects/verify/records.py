@@ -1,20 +1,27 @@
-"""Reads and writes what the nodes keep about verifies, so that every machine and every supervisor knows the same."""
+"""What verifies have found so far, as the journal and the nodes keep it."""
 
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Callable, Iterable
+from pathlib import Path
 
-from attrs import asdict, evolve
+from attrs import asdict, define, evolve, field
 
 from orchestrator.errors import StepFailedError
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each, script_output
 from orchestrator.remote_command import CommandEffect
+from orchestrator.run.journal import parse_line_if_intact
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.subjects.verify.record import VerifyRecord, parse_verify_record
+from states.subjects.verify.rules import VerifyResult
+
+# Reads and writes what the nodes keep about verifies, so that every machine and every supervisor knows the same.
+
 
 SCRIPT = "\n".join((look.SCRIPT, read_scripts("node/lease.sh", "node/records.sh", "subjects/verify/records.sh")))
 
@@ -58,3 +65,40 @@ async def _run_on_nodes(
     )
     answers = {node: OutputSections.parse(text) for node, text in said.items()}
     return {node: sections for node, sections in answers.items() if sections.whole}
+
+
+VERIFIED_RECORD_MARKER = b'"verified"'
+
+
+@define
+class VerifyResultReader:
+    """`last`: of each resource the last verify that came to its end. Reads on where it had stopped."""
+
+    path: Path
+    last: dict[str, VerifyResult] = field(factory=dict)
+    _offset: int = 0
+    _inode: int = 0
+
+    def read_new_records(self) -> None:
+        """Take in what the journal has by now; a line that is still being written waits for the next time. Raises
+        OSError."""
+        if not self.path.exists():
+            return
+        with self.path.open("rb") as file:
+            now = os.fstat(file.fileno())
+            if now.st_ino != self._inode or now.st_size < self._offset:
+                # a run has put the journal aside, or somebody has moved it away
+                self._inode, self._offset = (
+                    now.st_ino,
+                    0,
+                )
+            file.seek(self._offset)
+            for line in file:
+                if not line.endswith(b"\n"):
+                    return
+                self._offset += len(line)
+                record = parse_line_if_intact(line) if VERIFIED_RECORD_MARKER in line else None
+                if record is not None and record["kind"] == "verified" and record["finished"]:
+                    self.last[record["resource"]] = VerifyResult(
+                        record["resource"], record["at"], record["node"], record["blocks"], record.get("generation", "")
+                    )

@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 
 from orchestrator.config.resource_on_node import volumes_with_drbdadm_names
 from orchestrator.errors import RefusedError, StepFailedError
-from orchestrator.layers.step_context import StepContext
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import call_node, task_after_failure
@@ -34,7 +34,7 @@ from states.rules.jobs import PairChange
 from states.rules.node_reachability import refuse_unreachable_node
 from states.subjects.verify.record import VerifyRecord
 from states.subjects.verify.rules import VerifyResult
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 
 POLL_SECONDS = (0.5, 5.0)
 """Seconds between two looks at the counters, at least and at most."""

@@ -13,23 +13,32 @@ from typing import Any
 import anyio
 from attrs import define, evolve, field
 
+from orchestrator.config import Config
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.clocks import ClockReader
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
-from orchestrator.subjects.verify.records import change_verify_record, read_verify_records
-from orchestrator.subjects.verify.results import VerifyResultReader
+from orchestrator.subjects.verify.records import VerifyResultReader, change_verify_record, read_verify_records
 from orchestrator.subjects.verify.run import is_verify_running, read_and_record_result, start_online_verify
-from orchestrator.subjects.verify.wanted_schedule import verify_schedule_of
 from states.machines.resource import worst_pair
+from states.machines.resource_pair import Pair
 from states.model.goal import RunLedger, WantedResource
 from states.model.state_enums import ReplicationState
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
-from states.subjects.verify.record import KnownVerifies, VerifyRecord
+from states.subjects.verify.record import KnownVerifies, VerifyRecord, VerifySchedule
 from states.subjects.verify.rules import VerifyResult, why_verify_cannot_run
-from states.subjects.verify.schedule import VerifySchedule
 from states.watch.cluster_snapshot import ClusterSnapshot
+
+
+def verify_schedule_of(config: Config, pair: Pair) -> VerifySchedule:
+    """Without `verify_days`, a resource is left alone if others have defined it, or if it has no checksum for that."""
+    section, name = config.supervise, pair.wanted.name
+    if section.verify_days is not None:
+        return VerifySchedule(section.verify_days_of(name), section.verify_window)
+    is_possible = name not in config.found and any("verify-alg" in dict(side.filed) for side in pair.sides)
+    return VerifySchedule(section.verify_days_of(name) if is_possible else 0.0, section.verify_window, waits_first=True)
+
 
 POLL_SECONDS = 10.0
 """Seconds between two turns. A turn asks the nodes only if a verify runs or is due, or after `look_every`."""

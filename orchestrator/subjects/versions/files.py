@@ -9,7 +9,7 @@ from orchestrator.config.share import ShareSection
 from orchestrator.config.validate_shares import option_id
 from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.subjects.preparation.section import LOGICAL_VOLUME
-from orchestrator.subjects.ransomware.places import lock_out_folders, share_file
+from orchestrator.subjects.ransomware.records import lock_out_folders, share_file
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 from orchestrator.text.read_shell_scripts import read_scripts

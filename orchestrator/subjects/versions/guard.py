@@ -23,9 +23,8 @@ from orchestrator.subjects.ransomware.version_check import VersionCheck
 from orchestrator.subjects.versions import places, room_records, writers
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.background import BackgroundWork, log
-from orchestrator.subjects.versions.backup_snapshot import backup_snapshot_time, end_backup
-from orchestrator.subjects.versions.hidden_exchange import HiddenExchange
-from orchestrator.subjects.versions.hiding import place_to_mount
+from orchestrator.subjects.versions.hiding import HiddenExchange, place_to_mount
+from orchestrator.subjects.versions.room_records import backup_snapshot_time, end_backup
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.store import (
     ThinVolume,
@@ -42,18 +41,18 @@ from orchestrator.subjects.versions.store import (
 from orchestrator.subjects.versions.write_stop import WriteStop
 from orchestrator.supervisor.systemd_notify import notify
 from orchestrator.text.node_records import RECORD_PATHS
-from states.model.when_full import WhenFull
 from states.subjects.ransomware.incident import kept_versions
 from states.subjects.versions.room import (
     DAY_SECONDS,
     GuardAction,
     PoolLevel,
     Snapshots,
+    WhenFull,
     choose_guard_action,
     writable_bytes,
 )
 from states.subjects.versions.schedule import QUIET_WRITES_PER_SECOND, expired_versions, is_due
-from states.subjects.versions.write_stop import Writes
+from states.subjects.versions.table import Writes
 
 FASTEST_BYTES_PER_SECOND = 1 << 30
 LEAST_PAUSE_SECONDS, STOPPED_PAUSE_SECONDS, MOST_PAUSE_SECONDS = 0.1, 0.4, 1.0

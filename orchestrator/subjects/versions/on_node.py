@@ -18,19 +18,18 @@ from attrs import define
 
 from orchestrator.subjects.clients.holders import FileHolders
 from orchestrator.subjects.placing.on_node import opened
-from orchestrator.subjects.ransomware import places as ransomware_places
+from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.records import read_incidents, read_mass_changes
 from orchestrator.subjects.versions import covers, hiding, places, writers
 from orchestrator.subjects.versions.answers import NodeError, answer
-from orchestrator.subjects.versions.backup_snapshot import backup_snapshot_time, end_backup
 from orchestrator.subjects.versions.copy_back import CopyBack, folder_at, status_of
+from orchestrator.subjects.versions.covers import other_spelling, similar_paths, spelling_of
 from orchestrator.subjects.versions.restoring import PoolWatch, changes_to_json, restoring
+from orchestrator.subjects.versions.room_records import backup_snapshot_time, end_backup
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
-from orchestrator.subjects.versions.spelling import other_spelling, similar_paths, spelling_of
 from orchestrator.subjects.versions.store import VersionStore, changing_versions, mount_points, run
 from orchestrator.text.node_parts import PLACES
-from states.subjects.ransomware.incident import kept_versions
-from states.subjects.ransomware.mass_change import marked_versions
+from states.subjects.ransomware.incident import kept_versions, marked_versions
 from states.subjects.versions.hidden import Hiding, parse_hidings
 from states.subjects.versions.room import PoolLevel, Snapshots
 
@@ -134,7 +133,7 @@ class Commands:
 
     def uninstall(self) -> None:
         """Let all clients write, and remove the records of the guard, which has ended. The audit log stays."""
-        for folder in filter(Path.exists, ransomware_places.lock_out_folders()):
+        for folder in filter(Path.exists, records.lock_out_folders()):
             shutil.rmtree(folder)
         for path in (places.GAVE_WAY_FILE, places.READINGS_FILE, places.ROOM_FILE, Path(PLACES["FREE_ROOM_PROGRAM"])):
             path.unlink(missing_ok=True)

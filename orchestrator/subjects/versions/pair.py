@@ -21,8 +21,7 @@ from states.machines.requests import DELETE_VERSIONS, RESUME_WRITES
 from states.model.facts import ClusterFacts
 from states.rules.backup import primary_nodes
 from states.rules.jobs import PairChange
-from states.subjects.ransomware.incident import kept_versions
-from states.subjects.ransomware.mass_change import MassChange
+from states.subjects.ransomware.incident import MassChange, kept_versions
 from states.subjects.versions.problems import GuardReport
 from states.subjects.versions.room import PoolLevel
 from states.subjects.versions.take import refuse_to_lose_kept

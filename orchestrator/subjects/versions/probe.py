@@ -15,7 +15,7 @@ from orchestrator.subjects.versions.reports import (
     read_room_readings,
     read_urgent_reports,
 )
-from orchestrator.text.utc_time import format_utc
+from orchestrator.text.durations import format_utc
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger
@@ -30,17 +30,20 @@ from states.subjects.versions.problems import (
     THIN_POOL_FULL,
     VERSION_KINDS,
     VERSIONS_LOST,
+    VERSIONS_SHORT,
     WRITES_STOPPED,
     GuardReport,
+    describe_reach,
+    describe_writable,
     inactive_pool_problem,
     marked_version_problem,
     missed_version_problems,
     pool_problem,
+    reach_problem,
     stopped_problem,
     unguarded_problem,
     version_problems,
 )
-from states.subjects.versions.reach import VERSIONS_SHORT, describe_reach, describe_writable, reach_problem
 
 
 def _has_unguarded_volumes(config: Config) -> bool:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.store import read_note, replace_file
+from orchestrator.text.node_records import RUN
 from states.subjects.versions.room import DAY_SECONDS
 
 MOST_GIVEN_WAY = 30
@@ -44,3 +46,24 @@ def note_reading(mount: str, newest: int, oldest: int) -> None:
     recent = sorted(row for row in rows if 0 <= newest - row[0] < READINGS_DAYS * DAY_SECONDS)
     thinned = {row[0] if newest - row[0] < DAY_SECONDS else row[0] // DAY_SECONDS: row for row in recent}
     _write_rows(places.READINGS_FILE, list(thinned.values()))
+
+
+# The snapshot of a running backup, which takes room in the same pool as the versions. Runs on a node.
+
+
+NOTES_DIR = Path(RUN, "backup-notes")
+"""/RESOURCE: the notes of `snapshots/view.sh`. The file `pools` is there while it has a thin snapshot."""
+
+
+def backup_snapshot_time(resource: str) -> int | None:
+    """Return when it was taken; None if there is none."""
+    try:
+        return int((NOTES_DIR / resource / "pools").stat().st_mtime)
+    except FileNotFoundError:
+        return None
+
+
+def end_backup(resource: str) -> None:
+    """Have the backup's own guard stop it, and remove its snapshot. That takes some seconds."""
+    with suppress(FileNotFoundError):  # it has ended
+        (NOTES_DIR / resource / "give-way").touch()

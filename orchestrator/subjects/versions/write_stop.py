@@ -15,7 +15,7 @@ from orchestrator.subjects.versions.peer import run_on_peer
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.store import read_note, replace_file, sync_paths
 from states.model.state_table import choose_row
-from states.subjects.versions.write_stop import TABLE, StopSigns, Writes
+from states.subjects.versions.table import TABLE, StopSigns, Writes
 
 MOST_CUT_FILES = 20
 

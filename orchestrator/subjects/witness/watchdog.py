@@ -91,7 +91,7 @@ class Watchdog:
 
     @property
     def status(self) -> str:
-        """KIND SECONDS [+LIMIT] WORDS, for `subjects/witness/parse.py`. SECONDS is the time that a Primary runs with."""
+        """KIND SECONDS [+LIMIT] WORDS, for `subjects/witness/driver.py`. SECONDS is the time that a Primary runs with."""
         return " ".join(filter(None, (self._kind, str(self._seconds_in_force), self._limit, self._words)))
 
     def arm(self) -> None:

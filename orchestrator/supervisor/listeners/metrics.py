@@ -27,7 +27,7 @@ from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Re
 from states.planning.repair.plan import RepairPolicies
 from states.subjects.drill.last import last_drill
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
-from states.watch.resync_progress import ResyncProgress
+from states.watch.resync_stall import ResyncProgress
 
 KIB = 1024
 NO_SNAPSHOT_SECONDS = 660.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 from attrs import define, field, frozen
 
 from orchestrator.drbd.events2 import DrbdEvent, apply_drbd_event
-from orchestrator.drbd.proc_events import events_from_proc_line, out_of_sync_event
+from orchestrator.drbd.proc_drbd import events_from_proc_line, out_of_sync_event
 from orchestrator.node.follow.event_streams import DrbdEventReceived
 from orchestrator.node.follow.follower_messages import ProcDrbdLine
 from orchestrator.run.fact_store import FactStore, event_reported_state

@@ -48,21 +48,19 @@ from orchestrator.node.follow.node_follower import (
 )
 from orchestrator.node.follow.periodic_probes import probes_for_node, room_probes_for_node, service_mount_points
 from orchestrator.node.lease import describe_other_run, is_holder_dead
+from orchestrator.node.records import alarms_line
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
-from orchestrator.node.supervisor_lock import alarms_line
 from orchestrator.run.fact_store import FactStore
 from orchestrator.run.state_change_tracker import MoveTracker
-from orchestrator.supervisor.observe import counter_names
-from orchestrator.supervisor.observe.change_times import UnseenChanges
+from orchestrator.supervisor.observe import state_change_history
 from orchestrator.supervisor.observe.drbd_events import DrbdEventFolder
 from orchestrator.supervisor.observe.ended_units import EndedUnitTracker
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.look_ahead_store import LookAheadStore
 from orchestrator.supervisor.observe.look_schedule import LookSchedule
-from orchestrator.supervisor.observe.recent_log import RecentLogLines
 from orchestrator.supervisor.observe.signs_of_life import SignsOfLife
 from orchestrator.supervisor.observe.stalls import StallDetector
-from orchestrator.supervisor.observe.state_change_history import MoveHistory
+from orchestrator.supervisor.observe.state_change_history import MoveHistory, RecentLogLines, UnseenChanges
 from states.machines.layer_state import readable_layers
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
@@ -120,7 +118,7 @@ class Observer:
     write: Callable[..., None] = _skip_journal_write
     ledger: RunLedger = field(factory=RunLedger)
     is_dead: Callable[[str], bool] = is_holder_dead
-    counts: dict[str, int] = field(factory=lambda: dict.fromkeys(counter_names.ALL, 0))
+    counts: dict[str, int] = field(factory=lambda: dict.fromkeys(state_change_history.ALL, 0))
     turns: FairShareScheduler = field(factory=FairShareScheduler)
     """Shared by all observers of this process."""
     watchers: dict[str, str] = field(factory=dict)
@@ -338,12 +336,12 @@ class Observer:
         return classify_pair(worst_pair(self.facts, wanted, self.ledger))
 
     def _update_state_machines(self, group: TaskGroup) -> None:
-        moves = self.counts[counter_names.MOVES]
+        moves = self.counts[state_change_history.MOVES]
         self._move_tracker.update_state_machines(self.facts, self.ledger)
         self.ledger = self._move_tracker.ledger_with_identifiers(self.ledger)
-        if self.counts[counter_names.MOVES] != moves or self._told_at == -math.inf:
+        if self.counts[state_change_history.MOVES] != moves or self._told_at == -math.inf:
             self._moved_at = anyio.current_time()
-        if self.counts[counter_names.MOVES] != moves:
+        if self.counts[state_change_history.MOVES] != moves:
             for node in self.remote.config.node_names:
                 self._looks.reset_backoff(node)
         self._update_resync_progress(group)
@@ -366,7 +364,7 @@ class Observer:
                 if node in self._reading_counters:  # further questions would make a busy node slower still
                     return
                 self._reading_counters.add(node)
-                self.counts[counter_names.GLANCES] += 1
+                self.counts[state_change_history.GLANCES] += 1
                 group.start_soon(self._fetch_counters, node)
 
     def _use_disk_size_as_total(self) -> None:
@@ -386,7 +384,7 @@ class Observer:
         elif isinstance(message, StreamBroken):
             self._handle_stream_break(message)
         else:
-            self.counts[counter_names.LINES] += 1
+            self.counts[state_change_history.LINES] += 1
             self._heard_at[message.node] = self.clock()
             self._signs.note_line(message.node, self.facts)
             if isinstance(message, FollowerStarted | MaintenanceMarkChanged | NeedsLook):
@@ -416,7 +414,7 @@ class Observer:
 
     def _handle_look(self, message: ObserverLookReturned) -> None:
         name = message.answer.facts.name
-        self.counts[counter_names.LOOKS] += 1
+        self.counts[state_change_history.LOOKS] += 1
         before = self.facts.node(name)
         # our looks never overlap, and the uptime goes back if a virtual machine is reverted with its memory
         self._store.forget_order_of_looks(name)
@@ -469,8 +467,8 @@ class Observer:
 
     def _handle_stream_break(self, gap: StreamBroken) -> None:
         """Distrust what was seen before. A node that cannot be reached counts as looked at."""
-        self.counts[counter_names.GAPS] += 1
-        self.counts[counter_names.OVERFLOWS] += gap.overflow
+        self.counts[state_change_history.GAPS] += 1
+        self.counts[state_change_history.OVERFLOWS] += gap.overflow
         self._followed.discard(gap.node)
         self._looks.end_rests()
         self._ahead.drop(gap.node)
@@ -537,7 +535,7 @@ class Observer:
             self._gave_up_at[message.node] = self.clock()  # DRBD's own event causes the look
             return
         if isinstance(message, KernelTroubleLogged):
-            self.counts[counter_names.LOGGED] += 1
+            self.counts[state_change_history.LOGGED] += 1
             self._recent_log.store_line(message)
         if isinstance(message, KernelTroubleLogged) or message.what == UNREADABLE:
             # it may say the same again and again
@@ -559,7 +557,7 @@ class Observer:
 
     def _handle_drbd_event(self, message: Any) -> None:
         """Take in a line of DRBD. If it leaves something open, look at both sides."""
-        self.counts[counter_names.EVENTS] += 1
+        self.counts[state_change_history.EVENTS] += 1
         told = self._drbd_events.apply_line(message)
         if told.counted:
             self._counted_at = anyio.current_time()

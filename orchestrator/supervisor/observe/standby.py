@@ -7,7 +7,7 @@ import math
 import anyio
 from attrs import define, field
 
-from orchestrator.node import supervisor_lock
+from orchestrator.node import records
 from orchestrator.remote_command import CommandEffect, builtin_command
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -54,9 +54,7 @@ class Standby:
         }
 
     async def _poll_lock_on_node(self, node: str, free: anyio.CancelScope) -> None:
-        command = builtin_command(
-            node, f"{supervisor_lock.SCRIPT}\nlook_watcher", (), CommandEffect.READ, ANSWER_SECONDS
-        )
+        command = builtin_command(node, f"{records.SCRIPT}\nlook_watcher", (), CommandEffect.READ, ANSWER_SECONDS)
         while True:
             outcome = await self.transport.run(command)
             text = (
@@ -66,7 +64,7 @@ class Standby:
             )
             if text is not None:
                 self._watched[node], self._answered[node] = (
-                    supervisor_lock.parse_supervisor_lock(text) is not None,
+                    records.parse_supervisor_lock(text) is not None,
                     anyio.current_time(),
                 )
                 if self._is_lock_free():

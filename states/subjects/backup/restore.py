@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from attrs import evolve, field, frozen
 
 from states.model.goal import Goal, Refused
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.profiles import NO_STACK
 from states.model.remedy import UP, Advice, advise_edit, orchestrate_command
 from states.model.size_format import format_size

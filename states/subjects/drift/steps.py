@@ -13,7 +13,6 @@ from attrs import frozen
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Step
-from states.model.planned_step import PlannedStep
 from states.model.resource_on_node import ResourceOnNode
 from states.model.running_config import ADDRESS_SETTING, RecordsOnNode, ServiceRecord, SettingDifference
 from states.model.state_enums import (
@@ -24,7 +23,7 @@ from states.model.state_enums import (
 )
 from states.model.state_table import OnNodes, Row
 from states.model.step_definition import ALL, GENERAL_RULES, ITSELF, NONE, RESOURCE, StepKind
-from states.model.step_effects import with_layers, with_new_generation
+from states.model.step_effects import PlannedStep, with_layers, with_new_generation
 
 QUORUM_SETTINGS = ("quorum", "on-no-quorum")
 

@@ -7,7 +7,6 @@ from attrs import frozen
 from states.model.connection_log import ConnectionLog
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.per_volume_facts import map_volumes
-from states.model.planned_step import PlannedStep
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import (
     ConnectionState,
@@ -17,6 +16,7 @@ from states.model.state_enums import (
     Role,
 )
 from states.model.step_definition import ITSELF, NONE, StepKind
+from states.model.step_effects import PlannedStep
 
 
 @frozen

@@ -16,7 +16,6 @@ from attrs import frozen
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import WantedResource
-from states.model.planned_step import PlannedStep
 from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.sizes import internal_metadata_kib, leaves_room, unused_disk_kib
@@ -26,7 +25,7 @@ from states.model.state_enums import (
 )
 from states.model.state_table import OnNodes, Row
 from states.model.step_definition import DISK, DRBD, ONE, RESOURCE, StepKind
-from states.model.step_effects import after_create_metadata
+from states.model.step_effects import PlannedStep, after_create_metadata
 
 
 @frozen

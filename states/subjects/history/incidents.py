@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from enum import Enum
 from itertools import chain, groupby
 
@@ -11,10 +11,27 @@ from attrs import evolve, frozen
 
 from states.health.data_safety import CopiesState
 from states.model.problem import Severity
-from states.subjects.history.drills import with_drills
 from states.subjects.history.pauses import with_pauses
 from states.subjects.history.periods import BRIDGE_SECONDS, Period, ServiceLevel, periods_from_records
 from states.subjects.history.records import Deed, DeedKind, HistoryRecord, alarm_without_age
+
+EARLY_SECONDS = 5.0
+"""An outage is dated by the last sign of life before it, and by another clock than the drill."""
+
+
+def with_drills(periods: list[Period], drills: Iterable[Deed]) -> list[Period]:
+    """Only the first outage of a drill is planned. A second one is a real fault."""
+    found = list(periods)
+    for drill in drills:
+        has_crashed = serves_again = False
+        for place, one in enumerate(found):
+            if drill.at - EARLY_SECONDS <= one.start < drill.until:
+                serves_again |= has_crashed and one.service is ServiceLevel.SERVED
+                is_crash = one.service is ServiceLevel.OUTAGE and not serves_again
+                has_crashed |= is_crash
+                found[place] = evolve(one, drill=drill, service=ServiceLevel.PLANNED if is_crash else one.service)
+    return found
+
 
 CALM_SECONDS = 5.0
 """Trouble that follows sooner belongs to the same incident."""

@@ -13,7 +13,7 @@ from itertools import groupby, pairwise, takewhile
 from attrs import evolve, frozen
 
 from states.health.data_safety import CopiesState
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.step_kinds import Action
 from states.subjects.history.records import (
     SIGN_ON_NODE_SECONDS,

@@ -11,12 +11,12 @@ from attrs import frozen
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal
-from states.model.planned_step import PlannedStep
 from states.model.state_enums import (
     TransitionTrigger,
 )
 from states.model.state_table import OnNodes, Row
 from states.model.step_definition import NONE, StepKind
+from states.model.step_effects import PlannedStep
 from states.subjects.installation.facts import Installation, Installed, NodeLogin, admission_digest, logins_digest
 
 

@@ -3,12 +3,42 @@
 from __future__ import annotations
 
 from enum import Enum
+from functools import partial
 
 from states.model.goal import WantedResource
-from states.model.resource_on_node import ResourceOnNode
-from states.model.state_enums import ConnectionState, Direction, TransitionTrigger
+from states.model.resource_on_node import Connection, PeerDevice, ResourceOnNode
+from states.model.state_enums import (
+    ConnectionState,
+    Direction,
+    TransitionTrigger,
+)
 from states.model.state_table import OnNodes, Row
-from states.subjects.quorum import steps as kinds
+from states.model.step_definition import ITSELF, NONE, StepKind
+
+
+def _tied(wanted: WantedResource, side: ResourceOnNode) -> ResourceOnNode:
+    state = ConnectionState.CONNECTING
+    if side.node == wanted.tie_breaker:
+        peers = [(Connection(name, state), PeerDevice(name)) for name in sorted(wanted.nodes)]
+        return side.with_peers(peers).changed(configured=True)
+    return side.with_tie(Connection(wanted.tie_breaker, state)).changed(on_no_quorum=wanted.on_no_quorum, in_force=None)
+
+
+TIE = StepKind(
+    "connect-tie-breaker",
+    30,
+    NONE,
+    ITSELF,
+    rules=("quorum-unsupported",),
+    effect=lambda planned: planned.with_sides(partial(_tied, planned.wanted)),
+)
+UNTIE = StepKind(
+    "stop-tie-breaker",
+    60,
+    NONE,
+    ITSELF,
+    effect=lambda planned: planned.with_sides(lambda side: side.without_further_peers().changed(configured=False)),
+)
 
 
 class TieBreakerLink(Enum):
@@ -24,9 +54,9 @@ IDLE = (ConnectionState.MISSING, ConnectionState.STAND_ALONE, ConnectionState.UN
 
 # fmt: off
 #              event                from          to            by  step          on
-JOINING = (Row("tie",               T.APART,      T.CONNECTING, US, kinds.TIE,   EACH, because="DRBD's quorum needs its vote when a node is lost", way=Direction.UP),)
+JOINING = (Row("tie",               T.APART,      T.CONNECTING, US, TIE,   EACH, because="DRBD's quorum needs its vote when a node is lost", way=Direction.UP),)
 FOUND   =  Row("tie_breaker_found", T.CONNECTING, T.VOTING,     AWAITED, way=Direction.UP)
-LEAVING = (Row("untie",             T.VOTING,     T.APART,      US, kinds.UNTIE, EACH, because="no other node needs its vote any more", way=Direction.DOWN),)
+LEAVING = (Row("untie",             T.VOTING,     T.APART,      US, UNTIE, EACH, because="no other node needs its vote any more", way=Direction.DOWN),)
 # fmt: on
 TABLE = (*JOINING, FOUND, *LEAVING)
 

@@ -8,6 +8,8 @@ from typing import Any, NamedTuple
 
 from attrs import asdict, evolve, frozen
 
+from states.subjects.versions.room import DAY_SECONDS
+
 FORMAT = 1
 SPARED_SECONDS = 3600
 """After a false alarm, so that the work which has raised it can be finished."""
@@ -138,3 +140,37 @@ def kept_versions(incidents: Iterable[RansomwareIncident], versions: Sequence[in
     """Return the versions that stay until the owner has decided."""
     good = (last_good_version(one, versions) for one in incidents if one.is_undecided)
     return frozenset(at for at in good if at is not None)
+
+
+# A client that changes or deletes many files is accused of nothing, but the version before that is marked. Such a
+# version does not expire for a while, and gives way last.
+
+
+MASS_WEIGHT, MASS_SECONDS = 50.0, 3600.0
+"""So many files of the last version, within so long."""
+MARKED_SECONDS = 14 * DAY_SECONDS
+
+
+class MassChange(NamedTuple):
+    """`client`: in words; "" if it is not known."""
+
+    began_at: float
+    client: str
+
+
+def marked_versions(
+    changes: Iterable[MassChange], incidents: Iterable[RansomwareIncident], versions: Sequence[int], now: float
+) -> dict[int, MassChange]:
+    """Return each marked version with the first change after it. An incident that has ended without a restore counts,
+    too, because the decision may have been wrong."""
+    recent = [one for one in changes if now - one.began_at < MARKED_SECONDS]
+    recent += [
+        MassChange(one.began_at, str(one.client or ""))
+        for one in incidents
+        if one.accepted_until and now - one.ended_at < MARKED_SECONDS
+    ]
+    marked: dict[int, MassChange] = {}
+    for change in sorted(recent):
+        if earlier := [at for at in versions if at <= change.began_at]:
+            marked.setdefault(max(earlier), change)
+    return marked

@@ -8,12 +8,21 @@ from attrs import frozen
 
 from states.diagnosis.formatting import join_with_and
 from states.health.data_safety import CopiesState, cluster_data_safety
-from states.health.failing_disks import DISK_FAILING
 from states.health.serving_summary import summarize_serving
+from states.health.unfit_disks import DISK_FAILING
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity
-from states.model.remedy import CHECK, STATUS, Advice, ManualTask, ManualTaskKind, advise_repair, orchestrate_command
+from states.model.remedy import (
+    CHECK,
+    STATUS,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    advise_decision,
+    advise_repair,
+    orchestrate_command,
+)
 from states.subjects.smart.facts import Array, Disk, DiskHealth, NodeDisks
 
 SYSTEM_DISK_FAILING = ProblemKind("system-disk-failing", Severity.WARNING, evidence_is_a_tally=True)
@@ -139,3 +148,38 @@ def _degraded_array(node: NodeDisks, array: Array) -> Problem:
         words = f"put in a new disk, give it the old one's partitions and boot loader, and add it to {array.name}"
         advice = advise_replacement(node.node, words, ARRAY_PAGE)
     return Problem(RAID_DEGRADED, LayerOnNode(f"array {array.name}", node.node), what, seen, advice)
+
+
+DISK_UNKNOWN = ProblemKind("disk-unknown", Severity.NOTICE)
+DISK_WORN = ProblemKind("disk-worn", Severity.NOTICE, evidence_is_a_tally=True)
+WORN_PERCENT = 90
+
+
+def disk_notes(node: NodeDisks, tolerated: Collection[str] = ()) -> Iterator[Problem]:
+    """Yield what `check` says beside the alarms: disks without a verdict, and disks that begin to wear."""
+    unknown: dict[str, list[str]] = {}
+    for disk in node.disks:
+        health, smart = disk_health(disk, tolerated), disk.smart
+        if health is DiskHealth.UNKNOWN and disk.silent_seconds < SILENT_SECONDS:
+            unknown.setdefault(disk.why_silent or smart.why_unknown, []).append(disk.name)
+        wear = [f"replaced sectors: {smart.replaced_sectors}"] * bool(smart.replaced_sectors)
+        wear += [f"{smart.percent_used} % of its rated writes are used"] * ((smart.percent_used or 0) >= WORN_PERCENT)
+        if wear and health is DiskHealth.GOOD:
+            yield Problem(
+                DISK_WORN,
+                LayerOnNode(f"disk {disk.name}", node.node),
+                f"the disk {disk} of {node.node} shows wear",
+                "; ".join(wear),
+                advise_replacement(node.node, "keep a spare disk ready"),
+            )
+    if unknown:
+        yield Problem(
+            DISK_UNKNOWN,
+            node.node,
+            "the health of its disks is unknown, so a failing one raises no alarm",
+            "; ".join(f"{', '.join(names)}: {why}" for why, names in unknown.items()),
+            advise_decision(
+                "physical disks need the package smartmontools. Watch virtual disks on their host, and a RAID "
+                "controller with its own tool"
+            ),
+        )

@@ -11,7 +11,6 @@ from states.model.facts import ClusterFacts, LayerFact, OperationClaimFact
 from states.model.fast_evolve import evolve
 from states.model.goal import WantedResource
 from states.model.per_volume_facts import map_volumes
-from states.model.planned_step import PlannedStep
 from states.model.profiles import layer_spec_by_name
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import (
@@ -19,7 +18,7 @@ from states.model.state_enums import (
     Layer,
 )
 from states.model.step_definition import DISK, NONE, Sides, StepKind
-from states.model.step_effects import after_create_metadata, as_unconfigured, expected_net_settings
+from states.model.step_effects import PlannedStep, after_create_metadata, as_unconfigured, expected_net_settings
 
 
 @frozen

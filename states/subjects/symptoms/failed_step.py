@@ -7,7 +7,7 @@ import re
 from attrs import field, frozen
 
 from states.model.goal import Refused, Step
-from states.model.layer_id import layer_id
+from states.model.layer_names import layer_id
 from states.model.remedy import ManualTask, ManualTaskKind
 from states.model.step_definition import StepKind
 from states.model.step_kinds import Action

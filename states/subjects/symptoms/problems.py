@@ -22,10 +22,39 @@ from states.model.remedy import (
 from states.model.state_enums import DiskState, Layer, Role
 from states.model.usual_errors import way_on
 from states.planning.plan import build_plan
-from states.subjects.history.recorded_step import read_step_key
+from states.planning.waiting_advice import advise_power_cut
+from states.subjects.history.records import read_step_key
 from states.subjects.symptoms.facts import STALL_SECONDS, BreakCause, ConnectionBreak, NodeSymptoms
 from states.subjects.symptoms.failed_step import task_if_disk_has_failed
-from states.subjects.symptoms.waiting_locks import waiting_lock_problems
+
+LOCK_WAIT_SECONDS = 60
+"""After so long, an SMB client gives a request up."""
+
+
+def waiting_lock_problems(goal: Goal, facts: ClusterFacts, nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
+    """Yield a problem if a task has waited too long for a lock of GFS2. A node is blamed only if its kernel has lost a
+    request, because the other node may be the one that holds the lock."""
+    waiting = {seen.node: [one for one in seen.lock_waiters if one[0] >= LOCK_WAIT_SECONDS] for seen in nodes}
+    if not any(waiting.values()) or any(_explains_the_wait(facts, seen) for seen in nodes):
+        return
+    node = max((seen for seen in nodes if waiting[seen.node]), key=lambda seen: seen.has_lost_lock_request)
+    seconds, name = max(waiting[node.node])
+    evidence = f"{name} on {node.node} has waited for at least {seconds} s"
+    advice = advise_decision("find the node that holds the lock", "locks-wait")
+    if node.has_lost_lock_request:
+        evidence += ", and that node's kernel has lost a request for a lock"
+        advice = advise_power_cut(goal, facts, node.node)
+    yield Problem(LOCKS_WAIT, goal.cluster, "some files hang, because GFS2 waits for their locks", evidence, advice)
+
+
+def _explains_the_wait(facts: ClusterFacts, seen: NodeSymptoms) -> bool:
+    node = facts.node(seen.node)
+    return (
+        bool(seen.waiting)
+        or any(side.suspended for _, side in node.sides)
+        or any(fact.awaits_fencing or fact.needs_reboot for fact in node.layers)
+    )
+
 
 STEP_FAILED = ProblemKind("step-failed", Severity.WARNING)
 FAILED_ON_STANDBY = ProblemKind("failed-on-standby", Severity.NOTICE)

@@ -12,7 +12,6 @@ from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFact
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import same_generation
 from states.model.per_volume_facts import map_volumes
-from states.model.planned_step import PlannedStep
 from states.model.resource_on_node import DefinitionFact, ResourceOnNode
 from states.model.state_enums import (
     Direction,
@@ -23,7 +22,7 @@ from states.model.state_enums import (
 )
 from states.model.state_table import OnNodes, Row
 from states.model.step_definition import ALL, DISK, NONE, ONE, RESOURCE, StepKind
-from states.model.step_effects import with_new_generation
+from states.model.step_effects import PlannedStep, with_new_generation
 
 
 def _after_unloading(planned: PlannedStep) -> ClusterFacts:

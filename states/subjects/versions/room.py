@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from enum import IntEnum
+from enum import Enum, IntEnum
 
 from attrs import frozen
 
-from states.model.when_full import WhenFull
+
+class WhenFull(Enum):
+    """Which versions are worth stopping the clients' writes. The value stands in cluster.toml."""
+
+    GIVE_WAY = "give-way"  # only the last one before ransomware
+    STOP_WRITES = "stop-writes"  # also the protected ones
+    DELETE_VERSIONS = "delete-versions"  # none
+
 
 MIB = 1 << 20
 DAY_SECONDS = 86400

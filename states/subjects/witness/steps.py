@@ -6,8 +6,8 @@ from attrs import frozen
 
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
-from states.model.planned_step import PlannedStep
 from states.model.step_definition import ALL, ITSELF, NONE, StepKind
+from states.model.step_effects import PlannedStep
 from states.subjects.fencing.steps import with_victim_off
 from states.subjects.witness.facts import GIVEN_ROUND, RoundOutcome
 

@@ -7,12 +7,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from itertools import product
 
+from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.layers.profiles import MODERN_PROFILE, expected_stack, layer_step_argv, layer_step_scripts
-from orchestrator.layers.step_context import StepContext
 from orchestrator.node import look, steps
-from orchestrator.node.strip_comments import strip_shell_comments
 from orchestrator.text.output_sections import OutputSections
-from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import ReadySteps, RunLedger, Step
 from states.model.state_enums import Node

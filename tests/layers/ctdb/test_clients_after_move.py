@@ -10,7 +10,7 @@ import pytest
 from orchestrator.errors import RefusedError
 from orchestrator.subjects.shares.trial import parse_trial
 from orchestrator.subjects.shares.visit import Visit
-from orchestrator.subjects.up_down import clients_after_move, move
+from orchestrator.subjects.up_down import clients_get_in, move
 from states.health.unserved import facts_with_probed_outages, refusing_share_problem
 from states.model.state_enums import Layer
 from tests.layers.ctdb.facts_support import TEXT, A, seen
@@ -71,8 +71,8 @@ def test_a_move_ends_when_the_share_opens_and_goes_back_if_that_helps(
         left[node] -= 1
         return [refusing_share_problem("files", node, "X", "", serves=True)] * (left[node] >= 0)
 
-    monkeypatch.setattr(clients_after_move, "find_refusing_shares", find_refusing_shares)
-    monkeypatch.setattr(clients_after_move, "PAUSE_SECONDS", 0)
+    monkeypatch.setattr(clients_get_in, "find_refusing_shares", find_refusing_shares)
+    monkeypatch.setattr(clients_get_in, "PAUSE_SECONDS", 0)
     monkeypatch.setattr(move, "_move_or_start_again", moves)
     config = SimpleNamespace(storage_nodes=(ONE, OTHER), share=["files"], export=[], samba_service="files")
     arguments = (mock.MagicMock(config=config), None, "files", OTHER, lambda: True, print)

@@ -6,8 +6,7 @@ import anyio
 import pytest
 
 from orchestrator.errors import RefusedError
-from orchestrator.subjects.up_down import move_addresses_command as move_addresses
-from orchestrator.subjects.up_down import shares_before_move
+from orchestrator.subjects.up_down import clients_get_in, move_command
 from orchestrator.subjects.up_down.down import why_stop_ends_serving
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.restart import node_stopper
@@ -26,7 +25,7 @@ def config(tmp_path):
 
 def refuse_on(monkeypatch, *nodes):
     found = [refusing_share_problem("files", node, "NT_STATUS_BAD_NETWORK_NAME", "", serves=True) for node in nodes]
-    monkeypatch.setattr(shares_before_move, "_try_shares", mock.AsyncMock(return_value=found))
+    monkeypatch.setattr(clients_get_in, "_try_shares", mock.AsyncMock(return_value=found))
 
 
 def test_an_update_or_a_restart_leaves_the_node_running_on_which_alone_a_share_opens(config, monkeypatch):
@@ -42,7 +41,7 @@ def test_no_address_moves_to_such_a_share(config, monkeypatch, emptied, moved):
     monkeypatch.setattr(Invocation, "look", mock.AsyncMock(return_value=facts))
     monkeypatch.setenv("XDG_STATE_HOME", str(config.path.parent))
     with pytest.raises(RefusedError, match=f"refuses every client on {OTHER}"):
-        move_addresses.move_addresses({"log": None}, config, emptied, as_json=False, quiet=True)
+        move_command.move_addresses({"log": None}, config, emptied, as_json=False, quiet=True)
 
 
 @pytest.mark.parametrize(

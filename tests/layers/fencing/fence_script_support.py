@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.subjects.fencing.handler_script import join_handler
+from orchestrator.subjects.fencing.arbiter_driver import join_handler
 from orchestrator.text.node_parts import PLACES
 from tests.support.captures import captured
 

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from orchestrator.node import look
-from orchestrator.node.fence_handler_limits import SCRIPT, parse_fence_handler_limits
+from orchestrator.probes.upkeep import SCRIPT, parse_fence_handler_limits
 from states.health.fence_handler_limits import fence_handler_findings
 
 

@@ -20,7 +20,7 @@ from orchestrator.subjects.rhcs.cluster_conf import (
     with_config_version,
 )
 from orchestrator.subjects.rhcs.files import render_cluster_conf, render_lvm_filter, rhcs_config_files
-from orchestrator.subjects.rhcs.steps import next_config_version
+from orchestrator.subjects.rhcs.layers import next_config_version
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Layer
 from tests.layers.rhcs.proc_drbd_support import damaged

@@ -6,8 +6,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from orchestrator.subjects.rhcs.clustat import ClustatOutput, ClusterMember, RgmanagerService, parse_clustat
-from orchestrator.subjects.rhcs.cman import CmanStatus, FenceDomain, parse_cman_status, parse_fence_domain
+from orchestrator.subjects.rhcs.cman import (
+    ClustatOutput,
+    ClusterMember,
+    CmanStatus,
+    FenceDomain,
+    RgmanagerService,
+    parse_clustat,
+    parse_cman_status,
+    parse_fence_domain,
+)
 from tests.layers.rhcs.proc_drbd_support import damaged
 from tests.support.captures import CAPTURES, captured
 from tests.support.strategies import STEADY

@@ -13,7 +13,7 @@ from orchestrator.drbd.definitions.connection_settings import defined_net_settin
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.node import look, steps
-from orchestrator.run.poll_interval import nodes_to_poll_for_counters, seconds_until_next_poll
+from orchestrator.run.engine_messages import nodes_to_poll_for_counters, seconds_until_next_poll
 from states import handshake
 from states.handshake import HandshakePrediction, HandshakeSide, HandshakeVerdict
 from states.handshake.inputs_and_verdicts import HandshakeDrbdVersion as Kind

@@ -9,10 +9,10 @@ import subprocess
 import pytest
 from attrs import define
 
-from orchestrator.layers.expected_volume_and_service import ExpectedService
-from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.layers.layer_driver_types import ExpectedService
 from orchestrator.subjects.service.parse import service_layer_fact
 from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import strip_shell_comments
 from tests.layers.service.scripts_support import SCRIPT, run
 
 pytestmark = pytest.mark.skipif(

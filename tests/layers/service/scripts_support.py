@@ -6,7 +6,7 @@ import subprocess
 
 from orchestrator.layers.profiles import SERVICE_PROFILE
 from orchestrator.node import look, steps
-from orchestrator.node.strip_comments import strip_shell_comments
+from orchestrator.text.read_shell_scripts import strip_shell_comments
 
 SCRIPT = strip_shell_comments(
     "\n".join((look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts))

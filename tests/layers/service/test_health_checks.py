@@ -12,8 +12,7 @@ import time
 import pytest
 from attrs import evolve
 
-from orchestrator.config.health_check_section import CheckSection, check_section_problems
-from orchestrator.config.service import ServiceSection
+from orchestrator.config.service import CheckSection, ServiceSection, check_section_problems
 from orchestrator.subjects.service import health_checks
 from states.model.service_checks import (
     FAILED_ROUNDS_LIMIT,

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from orchestrator.layers.mount_point_files import parse_mount_point_files
+from orchestrator.layers.state_reader_helpers import parse_mount_point_files
 from orchestrator.probes import as_found
 from orchestrator.text.output_sections import OutputSections
 from tests.layers.service import mount_script_support

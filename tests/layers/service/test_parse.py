@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.layers.expected_volume_and_service import ExpectedService
+from orchestrator.layers.layer_driver_types import ExpectedService, StepContext
 from orchestrator.layers.profiles import layer_step_argv
-from orchestrator.layers.step_context import StepContext
 from orchestrator.subjects.service.parse import service_layer_fact
 from orchestrator.text.output_sections import OutputSections
 from states.health.layer_findings import working_layer_findings

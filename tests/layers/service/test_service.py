@@ -12,12 +12,10 @@ from attrs import evolve
 from fixtures.situations import NAMES
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, RefusedError
-from orchestrator.layers.expected_volume_and_service import ExpectedService
+from orchestrator.layers.layer_driver_types import ExpectedService, StepContext
 from orchestrator.layers.profiles import expected_stack, stack_probe_shell_text
-from orchestrator.layers.step_context import StepContext
 from orchestrator.node.steps import step_shell_command
-from orchestrator.run.progress_listener import SilentProgressListener
-from orchestrator.run.run_outcome import RunOutcome
+from orchestrator.run.progress_listener import RunOutcome, SilentProgressListener
 from orchestrator.run.stop_node import NodeStopper
 from orchestrator.subjects.service.parse import service_layer_state
 from orchestrator.text.output_sections import OutputSections

@@ -10,7 +10,7 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
 from orchestrator.config.share import ShareSection
-from orchestrator.subjects.discovery import announcer, files
+from orchestrator.subjects.discovery import files
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
 
@@ -27,5 +27,5 @@ def test_a_file_without_shares_removes_its_own_announcer_and_not_that_of_another
         node.write(files.UNIT_PATH, files.announcer_unit(before))
         node.write(f"{files.FOLDER}/machine-id", "")
         for config, left in ((another, 2), (after, 0), (after, 0)):
-            assert anyio.run(announcer.install_announcers, config, ContainerTransport([node]), facts) == []
+            assert anyio.run(files.install_announcers, config, ContainerTransport([node]), facts) == []
             assert len(node.run('ls -d "$@"', files.UNIT_PATH, files.FOLDER).stdout.split()) == left

@@ -14,7 +14,7 @@ from fixtures.lab.containers import NAMES
 from fixtures.sim.layers.service.serving import ADDRESS, WHERE, file_server_config
 from orchestrator.config.share import ShareSection
 from orchestrator.config.stack_sections import SambaSection
-from orchestrator.subjects.discovery import announcer, files
+from orchestrator.subjects.discovery import files
 from tests.layers.ctdb.pair_support import until
 from tests.support.containers import started
 
@@ -60,7 +60,7 @@ def test_the_name_follows_the_address_and_a_daemon_that_fails_comes_back(tmp_pat
         client.write("/root/discovery.py", Path(discovery.__file__).read_text())
         first.run("mount --make-rshared /", check=True)  # as systemd does
         words = (word for pair in files.announcer_files(CONFIG).items() for word in pair)
-        install = f"{announcer.SCRIPT}\nwrite_announcer_files {shlex.join(words)} && mkdir $run_folder"
+        install = f"{files.SCRIPT}\nwrite_announcer_files {shlex.join(words)} && mkdir $run_folder"
         for node in (first, second):
             node.run("sh", stdin=install, check=True)
             node.run('"$@" >/root/log 2>&1 &', *files.announcer_command(CONFIG))

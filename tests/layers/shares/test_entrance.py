@@ -10,13 +10,12 @@ import pytest
 from attrs import evolve
 
 from orchestrator.config.share import ShareSection
-from orchestrator.subjects.shares.entrance import parse_entrance
 from orchestrator.subjects.shares.trial import SCRIPT as TRIAL_SCRIPT
+from orchestrator.subjects.shares.trial import parse_entrance
 from orchestrator.subjects.shares.visit import Visit
 from orchestrator.text.output_sections import OutputSections
 from states.health.unserved import share_that_a_move_breaks
-from states.subjects.shares.entrance import refusal_under_ctdb
-from states.subjects.shares.host_lists import HostLists
+from states.subjects.shares.entrance import HostLists, refusal_under_ctdb
 from tests.layers.shares.samba_support import SCRIPT, Samba
 from tests.support.containers import started
 

@@ -30,8 +30,7 @@ from orchestrator.subjects.backup.on_node.files import (
     unpack,
     used_bytes,
 )
-from orchestrator.subjects.backup.on_node.job import NodeJob
-from orchestrator.subjects.backup.on_node.record import keep_record, stored_record
+from orchestrator.subjects.backup.on_node.job import NodeJob, keep_record, stored_record
 from orchestrator.subjects.backup.on_node.restic import MANIFEST_FORMAT, TAG, TOO_LONG, literal_pattern
 
 SAMPLE_FILES, SAMPLE_WALKS, LARGEST_SAMPLE_BYTES, SAMPLE_BYTES = 30, 300, 64 << 20, 256 << 20

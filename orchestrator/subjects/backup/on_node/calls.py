@@ -28,8 +28,7 @@ from orchestrator.subjects.backup.on_node.files import (
     run_tool,
     server_folder,
 )
-from orchestrator.subjects.backup.on_node.job import NodeJob, run_job, start_job, stop_job
-from orchestrator.subjects.backup.on_node.record import keep_record
+from orchestrator.subjects.backup.on_node.job import NodeJob, keep_record, run_job, start_job, stop_job
 from orchestrator.subjects.backup.on_node.restic import Restic, complete_backups, fetch_settings
 from orchestrator.subjects.backup.on_node.restore_job import Restore
 

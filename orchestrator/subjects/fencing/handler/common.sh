@@ -1,4 +1,4 @@
-# orchestrate-fence keeps a lost node from writing. subjects/fencing/handler_script.py joins it from this folder and the handler.sh of the
+# orchestrate-fence keeps a lost node from writing. subjects/fencing/arbiter_driver.py joins it from this folder and the handler.sh of the
 # cluster's arbiter. Begin to read at `main` in modes.sh.
 #
 # This file has what every mode needs: the victim, the records about it, and whether it answers.

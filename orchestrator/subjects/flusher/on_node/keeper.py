@@ -12,20 +12,71 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator, Sequence
-from pathlib import Path
+from collections.abc import Collection, Iterator, Sequence
+from pathlib import Path, PurePosixPath
 
-from orchestrator.subjects.flusher.on_node import mounts, places, smbd
+from orchestrator.subjects.flusher.on_node import mounts, smbd
 from orchestrator.subjects.flusher.on_node.logins import LoginGate
 from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
-from orchestrator.subjects.flusher.on_node.settings import NOT_REPORTED, NOT_SLOWED, STAYS_SYNC, Settings
-from orchestrator.subjects.flusher.on_node.shares import MODULES, unreported_shares
+from orchestrator.subjects.flusher.on_node.reports import MARK, OPERATIONS
+from orchestrator.subjects.flusher.on_node.settings import (
+    LOG_FILE,
+    LOG_LEVEL_FILE,
+    NOT_REPORTED,
+    NOT_SLOWED,
+    STATE_FILE,
+    STAYS_SYNC,
+    Settings,
+)
+
+MODULES = ("full_audit", "syncops")
+
+
+def unreported_shares(printed: str, mount: str, excused: Collection[str]) -> Iterator[str]:
+    """Yield each share through which a client can change this mount without a flush. `excused`: need none."""
+    sections = _parse_sections(printed)
+    defaults, skipped = sections.pop("global", {}), set(map(str.lower, excused))
+    for name, own in sections.items():
+        options = {"path": "/home" if name.lower() == "homes" else "", **defaults, **own}
+        is_writable = options.get("read only") == "No" or bool(options.get("write list"))
+        if is_writable and name.lower() not in skipped and _overlaps(options["path"], mount) and not _reports(options):
+            yield name
+
+
+def _parse_sections(printed: str) -> dict[str, dict[str, str]]:
+    sections: dict[str, dict[str, str]] = {}
+    options: dict[str, str] = {}
+    for line in printed.split("\n"):
+        if line.startswith("["):
+            options = sections[line[1:-1]] = {}
+        elif line.startswith("\t"):
+            key, _, value = line.partition("=")
+            options[key.strip()] = value.strip()
+    return sections
+
+
+def _overlaps(path: str, mount: str) -> bool:
+    fixed = path.partition("%")[0].rpartition("/")[0] if "%" in path else path
+    if not fixed:
+        return False
+    share, top = PurePosixPath(os.path.realpath(fixed)), PurePosixPath(mount)
+    return share.is_relative_to(top) or top.is_relative_to(share)
+
+
+def _reports(options: dict[str, str]) -> bool:
+    return (
+        set(MODULES) <= set(options.get("vfs objects", "").replace(",", " ").split())
+        and options.get("full_audit:prefix", "").startswith(f"{MARK}|")
+        and options.get("full_audit:success") == " ".join(OPERATIONS)
+        and options.get("full_audit:syslog") == "no"
+    )
+
 
 AT_REST_SECONDS, UNSURE_SECONDS, PATIENCE_SECONDS, PROGRAM_SECONDS = 60.0, 2.0, 10.0, 30.0
 LAST_LINES = f"""
 # orchestrate needs these lines after your `log level` and `logging`, which stay in force.
 [global]
-\tinclude = {places.LOG_LEVEL_FILE}
+\tinclude = {LOG_LEVEL_FILE}
 """
 
 
@@ -60,7 +111,7 @@ class Keeper:
         process = smbd.find_process(pid)
         if process is not None and process.name == "smbcontrol":
             words = process.words
-            if "debug" in words[1:-1] and self._owner.log_classes(places.LOG_FILE) not in words[-1]:
+            if "debug" in words[1:-1] and self._owner.log_classes(LOG_FILE) not in words[-1]:
                 self._doubt((pid, words))
         elif process is not None and smbd.is_serving(process):
             is_new = pid not in self._listeners and smbd.is_listener(process)
@@ -94,7 +145,7 @@ class Keeper:
             except (OSError, subprocess.SubprocessError) as error:
                 self._checked_doubts = 0
                 lines = [f"{NOT_REPORTED} {error}"]
-            if replace_text(places.STATE_FILE, "".join(f"{line}\n" for line in lines)):
+            if replace_text(STATE_FILE, "".join(f"{line}\n" for line in lines)):
                 print("\n".join(lines) or "nothing is wrong", file=sys.stderr)
             is_sure = self._checked_doubts == self._doubts
             self.wake.wait(AT_REST_SECONDS if is_sure else PATIENCE_SECONDS if lines else UNSURE_SECONDS)
@@ -103,14 +154,14 @@ class Keeper:
         """Repair, check, and remount. Returns the lines of the state."""
         if not self._stamps or self._read_stamps() != self._stamps:
             self._read_settings()
-        if replace_text(places.LOG_LEVEL_FILE, self._owner.log_lines(places.LOG_FILE)):
+        if replace_text(LOG_LEVEL_FILE, self._owner.log_lines(LOG_FILE)):
             self._reload(smbd.serving_processes())
         with self._remounting:
             doubts, debuggers, self._debuggers = self._doubts, self._debuggers, []
         why_silent, older = "", list[smbd.Process]()
         if doubts != self._checked_doubts:
             self._follow_debuggers(debuggers)
-            with places.LOG_FILE.open("ab", buffering=0) as log:  # Samba would not tell if this fails
+            with LOG_FILE.open("ab", buffering=0) as log:  # Samba would not tell if this fails
                 log.write(b"\n")
             processes = smbd.serving_processes()
             self._listeners = {one.pid for one in processes if smbd.is_listener(one)}
@@ -162,13 +213,13 @@ class Keeper:
 
     def _repair_silent(self, processes: Sequence[smbd.Process]) -> str:
         """Reload each process that does not report. Returns the reason, if that has not helped."""
-        silent, now = [one for one in processes if not one.has_open(places.LOG_FILE)], time.monotonic()
+        silent, now = [one for one in processes if not one.has_open(LOG_FILE)], time.monotonic()
         self._reload([one for one in silent if one.pid not in self.silent_since])
         self.silent_since = {one.pid: self.silent_since.get(one.pid, now) for one in silent}
         lasting = next((one for one in silent if now - self.silent_since[one.pid] > PATIENCE_SECONDS), None)
         if lasting is None:
             return ""
-        return f"`{' '.join(lasting.words)}` (process {lasting.pid}) has not opened {places.LOG_FILE}"
+        return f"`{' '.join(lasting.words)}` (process {lasting.pid}) has not opened {LOG_FILE}"
 
     def _connected_before(self, processes: Sequence[smbd.Process]) -> list[smbd.Process]:
         """A connection keeps the modules that its share had when it was made."""
@@ -182,7 +233,7 @@ class Keeper:
             deadline = time.monotonic() + PROGRAM_SECONDS
             while smbd.find_process(pid) and time.monotonic() < deadline:
                 time.sleep(0.01)
-            _run("smbcontrol", *words[1:-1], f"{words[-1]} {self._owner.log_classes(places.LOG_FILE)}")
+            _run("smbcontrol", *words[1:-1], f"{words[-1]} {self._owner.log_classes(LOG_FILE)}")
         if debuggers:
             printed = _run("smbcontrol", "-s", self.settings.smb_conf, "--timeout=1", "all", "debuglevel")
             reporting = set(map(int, re.findall(r"(?m)^PID (?:\d+:)?(\d+): .* full_audit:[1-9]", printed)))

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from orchestrator.subjects.flusher.on_node import places, reports
+from orchestrator.subjects.flusher.on_node import reports, settings
 from orchestrator.subjects.flusher.on_node.flushing import Change, MountFlusher
 from orchestrator.subjects.flusher.on_node.fuse import Release
 from orchestrator.subjects.flusher.on_node.keeper import Keeper
@@ -41,7 +41,7 @@ class ReportListener:
 
     def looked_up(self, pid: int, name: str, release: Release) -> None:
         """A process asks for a name that does not exist."""
-        if name == places.HOOK_FILE.name:
+        if name == settings.HOOK_FILE.name:
             _release_after(self._keeper.check_loader, pid, release)
         else:
             release()
@@ -98,7 +98,7 @@ class ReportListener:
 
 
 def _spool(data: bytes) -> None:
-    spool = os.open(places.SPOOL_FILE, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+    spool = os.open(settings.SPOOL_FILE, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
     try:
         if os.fstat(spool).st_blocks * 512 < MOST_SPOOLED_BYTES:
             os.write(spool, data.rstrip(b"\n") + b"\n")

@@ -14,27 +14,37 @@ import traceback
 from collections.abc import Sequence
 from pathlib import Path
 
-from orchestrator.subjects.flusher.on_node import fuse, mounts, places, smbd
+from orchestrator.subjects.flusher.on_node import fuse, mounts, smbd
 from orchestrator.subjects.flusher.on_node.flushing import MountFlusher
 from orchestrator.subjects.flusher.on_node.journals import Gfs2Journal
 from orchestrator.subjects.flusher.on_node.keeper import Keeper, replace_text
 from orchestrator.subjects.flusher.on_node.listener import ReportListener
 from orchestrator.subjects.flusher.on_node.logins import LoginGate
 from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
-from orchestrator.subjects.flusher.on_node.settings import Settings
+from orchestrator.subjects.flusher.on_node.settings import (
+    FUSE_DIR,
+    JOURNAL_HANDLE,
+    LOG_FILE,
+    LOG_LEVEL_FILE,
+    LOGINS_FILE,
+    SPOOL_DIR,
+    SPOOL_FILE,
+    STATE_FILE,
+    Settings,
+)
 
 SIGN_OF_LIFE_SECONDS = 5.0
 
 
 def serve(settings: Settings) -> None:
     """Serve the log for ever. Raises OSError, also if somebody ends the file system."""
-    fuse.unmount(places.FUSE_DIR)
-    places.SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
+    fuse.unmount(FUSE_DIR)
+    SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
     logins = LoginGate()
-    keeper, handle = Keeper(settings, logins), places.JOURNAL_HANDLE.format(node=settings.node)
+    keeper, handle = Keeper(settings, logins), JOURNAL_HANDLE.format(node=settings.node)
     flushers = [MountFlusher(one, Gfs2Journal(one, handle)) for one in keeper.gfs2_mounts]
     flushers += [MountFlusher(os.path.realpath(one), None) for one in settings.dirsync_mounts]
-    files = fuse.LogFileSystem(places.LOG_FILE, ReportListener(keeper, flushers))
+    files = fuse.LogFileSystem(LOG_FILE, ReportListener(keeper, flushers))
     # While systemd has a copy of the device, the end of this process lets no waiting smbd go on. `stand_down` does that.
     _tell_systemd("FDSTOREREMOVE=1\nFDNAME=fuse")
     _tell_systemd("FDSTORE=1\nFDNAME=fuse", [files.device])
@@ -49,10 +59,10 @@ def serve(settings: Settings) -> None:
             for descriptor, _ in events.poll(SIGN_OF_LIFE_SECONDS * 1000):
                 if descriptor == files.device:
                     files.serve_next()
-                elif f" {places.FUSE_DIR} fuse " in mounts.MOUNTS_FILE.read_text(errors="replace"):
+                elif f" {FUSE_DIR} fuse " in mounts.MOUNTS_FILE.read_text(errors="replace"):
                     keeper.wake.set()
                 else:
-                    raise OSError(f"{places.FUSE_DIR} was unmounted")
+                    raise OSError(f"{FUSE_DIR} was unmounted")
             if time.monotonic() - told_at > SIGN_OF_LIFE_SECONDS:
                 told_at = time.monotonic()
                 _tell_systemd("WATCHDOG=1")
@@ -65,11 +75,11 @@ def stand_down(settings: Settings) -> None:
         for mount in settings.gfs2_mounts:
             mounts.add_sync(os.path.realpath(mount))
     finally:
-        fuse.unmount(places.FUSE_DIR)
-        fuse.unmount(places.LOGINS_FILE.parent)
-        places.STATE_FILE.unlink(missing_ok=True)
+        fuse.unmount(FUSE_DIR)
+        fuse.unmount(LOGINS_FILE.parent)
+        STATE_FILE.unlink(missing_ok=True)
     owner = OwnersSamba.read(Path(settings.smb_conf))
-    if replace_text(places.LOG_LEVEL_FILE, owner.log_lines(places.SPOOL_FILE if settings.audits else Path(os.devnull))):
+    if replace_text(LOG_LEVEL_FILE, owner.log_lines(SPOOL_FILE if settings.audits else Path(os.devnull))):
         for process in smbd.serving_processes():
             process.reload()
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from orchestrator.subjects.flusher.on_node import places
+from orchestrator.subjects.flusher.on_node import settings
 
 DEEPEST_INCLUDE = 10
 SYNONYMS = {"debuglevel": "loglevel"}
@@ -38,7 +38,7 @@ class OwnersSamba(NamedTuple):
                 is_global = line[1:].partition("]")[0].strip().lower() in ("global", "globals")
             elif key == "include":
                 files.append(Path(value))
-                if files[-1] == places.LOG_LEVEL_FILE or files[-1].name == SHARES_FILE_NAME:
+                if files[-1] == settings.LOG_LEVEL_FILE or files[-1].name == SHARES_FILE_NAME:
                     has_ours, logs_later = True, False
             elif is_global:
                 found[key] = value
@@ -48,7 +48,7 @@ class OwnersSamba(NamedTuple):
             found.get("logging") or "file",
             found.get("guestaccount") or "nobody",
             found.get("invalidusers", ""),
-            tuple(one for one in files if one != places.LOG_LEVEL_FILE),
+            tuple(one for one in files if one != settings.LOG_LEVEL_FILE),
             logs_later,
         )
 
@@ -67,8 +67,8 @@ class OwnersSamba(NamedTuple):
 
     def log_classes(self, reports: Path) -> str:
         """Return our part of Samba's list of log levels. Only a flusher that runs hears of logins."""
-        hears_logins = reports == places.LOG_FILE and not self.logs_logins
-        return f"full_audit:1@{reports}" + f" {LOGIN_CLASS}:3@{places.LOGINS_FILE}" * hears_logins
+        hears_logins = reports == settings.LOG_FILE and not self.logs_logins
+        return f"full_audit:1@{reports}" + f" {LOGIN_CLASS}:3@{settings.LOGINS_FILE}" * hears_logins
 
 
 def _setting_of(line: str) -> tuple[str, str]:
@@ -78,7 +78,7 @@ def _setting_of(line: str) -> tuple[str, str]:
 
 
 def _lines_of(path: Path, depth: int) -> Iterator[str]:
-    is_ours = path.name.startswith("orchestrate.") or path == places.LOG_LEVEL_FILE
+    is_ours = path.name.startswith("orchestrate.") or path == settings.LOG_LEVEL_FILE
     if depth > DEEPEST_INCLUDE or is_ours or not path.is_file():
         return
     for line in map(str.strip, path.read_text(errors="replace").replace("\\\n", "").split("\n")):
