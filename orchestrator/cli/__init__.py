@@ -54,7 +54,7 @@ COMMANDS_BY_JOB = {
             "Show what fills the disk, by share, folder and owner, and what has grown.",
         ),
         "history": (
-            "orchestrator.subjects.history.command",
+            "orchestrator.cli.history",
             "Tell the incidents of the last days, or write a report. Changes nothing.",
         ),
         "explain": ("orchestrator.cli.explain", "Explain a rule, an alarm or a word in a message, and what to do."),

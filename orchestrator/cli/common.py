@@ -15,19 +15,19 @@ import click
 
 from orchestrator.config import Config, load
 from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER
-from orchestrator.drbd.adopt.in_force import are_defaults_known_in_force
-from orchestrator.drbd.adopt.run_surveys import (
-    ConfigToApply,
-    complete_config_to_apply,
-    settle_defaults_by_nodes,
-    survey_and_complete_config,
-)
 from orchestrator.errors import ConfigError, RefusedError, UserDeclinedError
 from orchestrator.node.lease import describe_this_run, new_run_id, own_holder_id
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.redacting_transport import RedactingTransport, SecretRedactor
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.ssh.connection_settings import SudoPassword
+from orchestrator.subjects.adoption.in_force import are_defaults_known_in_force
+from orchestrator.subjects.adoption.run_surveys import (
+    ConfigToApply,
+    complete_config_to_apply,
+    settle_defaults_by_nodes,
+    survey_and_complete_config,
+)
 from orchestrator.text.did_you_mean import did_you_mean_hint
 from states.model.facts import ClusterFacts
 

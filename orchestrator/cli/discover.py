@@ -8,15 +8,15 @@ import anyio
 
 from orchestrator.cli.common import make_transport
 from orchestrator.config import Config
-from orchestrator.drbd.adopt.fill_config_from_nodes import peer_hosts_of
-from orchestrator.drbd.adopt.generate_config import (
+from orchestrator.errors import ConfigError, RefusedError
+from orchestrator.subjects.adoption.fill_config_from_nodes import peer_hosts_of
+from orchestrator.subjects.adoption.generate_config import (
     SshDestination,
     config_from_surveys,
     node_names_from_surveys,
     ssh_only_config,
 )
-from orchestrator.drbd.adopt.run_surveys import SurveyResults, no_node_answers_refusal, survey_nodes
-from orchestrator.errors import ConfigError, RefusedError
+from orchestrator.subjects.adoption.run_surveys import SurveyResults, no_node_answers_refusal, survey_nodes
 from states.model.goal import RefusalKind, Refused
 
 

@@ -21,10 +21,9 @@ from orchestrator.cli.common import make_transport
 from orchestrator.cli.passwords import read_password
 from orchestrator.config import load
 from orchestrator.config.validate import why_no_cluster_name
-from orchestrator.config.validate_shares import why_no_new_share
-from orchestrator.drbd.adopt.generate_config import SshDestination, ssh_only_config
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import ConfigError, UserDeclinedError
+from orchestrator.subjects.adoption.generate_config import SshDestination, ssh_only_config
 from orchestrator.subjects.preparation.hardware import (
     FoundDisk,
     Hardware,
@@ -44,6 +43,7 @@ from orchestrator.subjects.preparation.new_config import (
     remarks_on,
     render_new_pair,
 )
+from orchestrator.subjects.shares.validate import why_no_new_share
 from states.model.size_format import format_size
 from states.model.sizes import MIB
 

@@ -12,7 +12,7 @@ import json
 from attrs import NOTHING, Factory, fields, has
 
 from orchestrator.config.sections import Config, ResourceSection
-from orchestrator.config.supervise import UNREAD_PREFIX
+from orchestrator.text.redact import UNREAD_PREFIX
 
 MACHINE_LOCAL_KEYS = {
     "Config": {"ssh", "path", "given", "ssh_given", "found", "assumed", "kept", "resource"},

@@ -27,9 +27,9 @@ from orchestrator.config.tolerated_mistakes import (
 )
 from orchestrator.config.toml_syntax_errors import read_toml_leniently
 from orchestrator.config.validate import MOST_RESOURCES, find_config_problems
-from orchestrator.config.validate_exports import export_warnings
-from orchestrator.config.validate_shares import share_warnings
-from orchestrator.config.validate_versions import apply_versions_defaults
+from orchestrator.subjects.exports.validate import export_warnings
+from orchestrator.subjects.shares.validate import share_warnings
+from orchestrator.subjects.versions.validate import apply_versions_defaults
 
 MOST_SECTIONS = {"node": 32, "resource": MOST_RESOURCES, "filesystem": MOST_RESOURCES, "service": MOST_RESOURCES}
 """DRBD connects 32 nodes at most, and each file system or service has a resource of its own."""

@@ -1,7 +1,7 @@
 """The safeguards that a pair has although cluster.toml does not name them. Pure.
 
 Each one would change a pair that runs without it. So `Config.assumed` lists them, and each can be taken back once the
-nodes have been read (`drbd/adopt/settle_defaults.py`).
+nodes have been read (`subjects/adoption/settle_defaults.py`).
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from collections.abc import Iterable, Iterator
 from attrs import evolve
 
 from orchestrator.config.assumed_default import AssumedDefault, Safeguard
-from orchestrator.config.export import SUBTREE_CHECK, checks_subtree
 from orchestrator.config.mount_options import NO_CTDB_LOCK
 from orchestrator.config.sections import FREEZE, Config
-from orchestrator.config.share import EVERY_USER, USUAL_ADMINS
-from orchestrator.config.validate_shares import option_id, why_no_new_share
+from orchestrator.subjects.exports.section import SUBTREE_CHECK, checks_subtree
+from orchestrator.subjects.shares.section import EVERY_USER, USUAL_ADMINS
+from orchestrator.subjects.shares.validate import option_id, why_no_new_share
 
 
 def apply_safe_defaults(config: Config) -> Config:

@@ -14,7 +14,7 @@ from typing import Any
 from attrs import AttrsInstance, fields, frozen
 
 from orchestrator.config.errors import ConfigMistake
-from orchestrator.config.supervise import UNREAD_PREFIX
+from orchestrator.text.redact import UNREAD_PREFIX
 
 NAME_PATTERNS = {"file": r"[^\x00-\x1f]+", "variable": r"[A-Za-z_][A-Za-z0-9_]*", "credential": r"\w[\w.@-]*"}
 """The kinds of sources, and what each one's name looks like."""

@@ -31,9 +31,9 @@ from orchestrator.config.section_introspection import (
     time_unit_of_key,
 )
 from orchestrator.config.sections import IDENTIFYING_KEYS, Config, VolumeSection
-from orchestrator.config.share import ShareSection
 from orchestrator.config.supervise import AlertsSection
-from orchestrator.config.validate_shares import KEY_OF_OPTION, option_id, option_with_spaces
+from orchestrator.subjects.shares.section import ShareSection
+from orchestrator.subjects.shares.validate import KEY_OF_OPTION, option_id, option_with_spaces
 from orchestrator.text.did_you_mean import closest_name, name_similarity
 from orchestrator.text.durations import parse_duration
 

@@ -12,17 +12,7 @@ from typing import Annotated, Protocol
 from attrs import Factory, evolve, field, frozen
 
 from orchestrator.config.assumed_default import AssumedDefault
-from orchestrator.config.backup import BackupSection
-from orchestrator.config.domain import DomainSection
-from orchestrator.config.export import ExportSection
 from orchestrator.config.resource_on_node import ResourcePlacement, VolumePlacement
-from orchestrator.config.server_room import SmartSection, UpsSection
-from orchestrator.config.service import (
-    ServiceSection,
-    parts_in_start_order,
-    service_layer_specs,
-)
-from orchestrator.config.share import ShareSection
 from orchestrator.config.stack_sections import (
     CorosyncSection,
     FenceSection,
@@ -33,10 +23,18 @@ from orchestrator.config.stack_sections import (
     server_name_from,
 )
 from orchestrator.config.supervise import SuperviseSection
-from orchestrator.config.versions import VersionsSection
+from orchestrator.subjects.backup.section import BackupSection
+from orchestrator.subjects.domain.section import DomainSection
+from orchestrator.subjects.exports.section import ExportSection
 from orchestrator.subjects.preparation.section import PrepareSection
+from orchestrator.subjects.service.section import ServiceSection, parts_in_start_order, service_layer_specs
+from orchestrator.subjects.shares.section import ShareSection
+from orchestrator.subjects.smart.section import SmartSection
+from orchestrator.subjects.ups.section import UpsSection
+from orchestrator.subjects.versions.section import VersionsSection
 from orchestrator.subjects.witness.section import WitnessSection
 from orchestrator.text.durations import SECONDS, TENTHS
+from states.model.arbiter import BY_HAND, NO_ARBITER, Arbiter
 from states.model.goal import Goal, WantedResource
 from states.model.profiles import (
     ADDRESSES,
@@ -57,7 +55,6 @@ from states.model.running_config import ServiceRecord
 from states.model.sizes import WantedSizes
 from states.model.state_enums import Direction
 from states.subjects.fencing.agents import AGENTS
-from states.subjects.fencing.arbiter import BY_HAND, NO_ARBITER, Arbiter
 from states.subjects.quorum.arbiter import QUORUM
 from states.subjects.witness.arbiter import WITNESS
 

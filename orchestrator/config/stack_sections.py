@@ -10,7 +10,7 @@ from typing import Annotated
 
 from attrs import Factory, field, frozen
 
-from orchestrator.config.fence import FenceSection as FenceSection  # noqa: PLC0414 - it is one of these sections
+from orchestrator.subjects.fencing.section import FenceSection as FenceSection  # noqa: PLC0414 - it is one of these sections
 from orchestrator.text.durations import MILLISECONDS, SECONDS
 
 NAME = re.compile(r"[a-z0-9][a-z0-9_]{0,29}")

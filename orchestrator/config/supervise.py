@@ -13,7 +13,8 @@ from typing import Annotated
 
 from attrs import Factory, field, frozen
 
-from orchestrator.text.durations import DAYS, SECONDS
+from orchestrator.text.durations import DAYS, SECONDS, TIME_OF_DAY
+from orchestrator.text.redact import UNREAD_PREFIX
 
 POLICIES = ("repair", "observe", "off")
 """May act; only watches and tells; is left out altogether."""
@@ -25,10 +26,7 @@ USUAL_VERIFY_DAYS = 30.0
 ON_NODES_LOOK_SECONDS = 90.0
 ALGORITHMS = ("hmac-sha256", "hmac-sha384", "hmac-sha512", "hmac-sha224", "hmac-sha1", "hmac-md5")
 """Algorithms of TSIG keys. The last two are for old servers."""
-UNREAD_PREFIX = "not read: "
-"""Begins the text that stands in the place of a secret whose file, variable or credential cannot be read."""
 MAX_APPRISE_URLS = 20
-TIME_OF_DAY = "([01]?[0-9]|2[0-3]):([0-5][0-9])"
 
 
 @frozen

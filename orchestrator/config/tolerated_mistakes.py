@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import IPv4Interface
 
-from orchestrator.config.fence import unsafe_agent_problems
 from orchestrator.config.sections import Config
+from orchestrator.subjects.fencing.section import unsafe_agent_problems
 
 SAMPLE_BACKUP_PASSWORD = "a-long-random-password"  # noqa: S105 - it is refused
 VARIABLE = re.compile(r"\$\{[A-Za-z_][A-Za-z0-9_]*(?::?-[^}]*)?\}|\A\$[A-Z_][A-Z0-9]*_[A-Z0-9_]+\Z")

@@ -7,16 +7,15 @@ import re
 from collections.abc import Iterator
 
 from orchestrator.config.drbd_value_limits import resource_value_problems
-from orchestrator.config.fence import fence_problems
 from orchestrator.config.sections import DLM_CONF, Config, ResourceSection
 from orchestrator.config.stack_sections import NO_STORAGE
 from orchestrator.config.supervise import dns_client_address_problems, supervise_problems
-from orchestrator.config.validate_exports import export_problems
 from orchestrator.config.validate_on_nodes import on_nodes_problems
-from orchestrator.config.validate_services import service_problems
 from orchestrator.config.validate_stack import nfs_problems, rhcs_problems, stack_problems
-from orchestrator.config.validate_versions import versions_problems
 from orchestrator.config.validate_volumes import volume_problems
+from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.fencing.section import fence_problems
+from orchestrator.subjects.versions.validate import versions_problems
 from states.model.profiles import NO_STACK, STACKS
 
 MOST_COPIES = 3
@@ -157,8 +156,7 @@ def find_config_problems(config: Config) -> list[str]:
     ]
     found += stack_problems(config)
     found += nfs_problems(config)
-    found += export_problems(config)
-    found += service_problems(config)
+    found += [text for find in exported_by_subjects("validate", "mistakes") for text in find(config)]
     found += config.backup.problems(config.mounts)
     if config.cluster.uses_cman:
         found += rhcs_problems(config)

@@ -16,8 +16,8 @@ from orchestrator.config.stack_sections import (
     FilesystemSection,
 )
 from orchestrator.config.unfit_characters import mount_path_problems
-from orchestrator.config.validate_domain import domain_problems
-from orchestrator.config.validate_shares import share_problems
+from orchestrator.subjects.domain.validate import domain_problems
+from orchestrator.subjects.shares.validate import share_problems
 from states.model.mount_point import system_folder_problems
 
 

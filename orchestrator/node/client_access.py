@@ -9,8 +9,8 @@ from collections.abc import Iterable, Iterator
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.config.service import ServiceSection
 from orchestrator.subjects.firewall.firewalld import Packet, firewalld_verdict, interface_towards
+from orchestrator.subjects.service.section import ServiceSection
 from orchestrator.text.output_sections import OutputSections
 from states.health.boot_facts import FirewallBlockedService
 from states.model.distributions import all_unit_names

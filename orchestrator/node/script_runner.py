@@ -31,7 +31,8 @@ from orchestrator.layers.profiles import (
     profile_of,
     stack_probe_shell_text,
 )
-from orchestrator.node import boot_facts_parser, look
+from orchestrator.node import boot_facts_parser as boot_probe
+from orchestrator.node import look
 from orchestrator.node.client_access import client_endpoints, mounts_served_by_samba
 from orchestrator.node.disk_progress import devices_of_resource, devices_of_step, run_while_disks_work
 from orchestrator.node.lease import (
@@ -247,7 +248,7 @@ class NodeScriptRunner:
             (
                 look.SCRIPT,
                 *MODERN_PROFILE.look_scripts,
-                boot_facts_parser.SCRIPT,
+                boot_probe.SCRIPT,
                 *_probe_and_action_scripts(self.config)[0],
             )
         )
@@ -266,7 +267,7 @@ class NodeScriptRunner:
         )
         script = "\n".join((*scripts, "which_generation", *calls))
         text = await script_output(self.transport, node, script, limit=BOOT_LOOK_TIMEOUT_SECONDS)
-        return boot_facts_parser.parse_boot_facts(node, text, self._clock(), tuple(client_endpoints(self.config, node)))
+        return boot_probe.parse_boot_facts(node, text, self._clock(), tuple(client_endpoints(self.config, node)))
 
     async def fetch_resync_counters(self, facts: NodeFacts) -> NodeFacts:
         """Fetch only the counters of a resync that is watched. That needs no fork on an 8.x node. If the node does not

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 
 from orchestrator.config import Config
-from orchestrator.drbd import steps
+from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.step_call import OutgoingStep, StepCall
 from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.remote_command import Command, CommandEffect
@@ -17,10 +17,10 @@ from states.model.goal import Step
 from states.model.profiles import layer_spec_by_name
 from states.model.step_definition import StepKind
 
-SCRIPT = "\n".join((read_scripts("node/lease.sh"), FIREWALL.act_script, steps.SCRIPT, read_scripts("node/records.sh")))
+SCRIPT = "\n".join((read_scripts("node/lease.sh"), FIREWALL.act_script, drbd.SCRIPT, read_scripts("node/records.sh")))
 """The functions that act on a node of any cluster. Those of a profile follow them."""
 CALLS: dict[StepKind, StepCall] = {
-    kind: call for calls in (steps.CALLS, *exported_by_subjects("steps", "CALLS")) for kind, call in calls.items()
+    kind: call for calls in (drbd.CALLS, *exported_by_subjects("steps", "CALLS")) for kind, call in calls.items()
 }
 """How each kind of step is carried out."""
 UPLOAD_SECONDS = 600.0

@@ -18,106 +18,19 @@ from orchestrator.node.next_kernel import fetch_next_kernels
 from orchestrator.node.resync_readings import measure_resync_limits, running_resyncs
 from orchestrator.probes.clocks import CLOCKS, wary_of_clocks
 from orchestrator.probes.left_out import LEFT_OUT
-from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
+from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question, is_watched
 from orchestrator.subjects import exported_by_subjects
-from orchestrator.subjects.preparation.look import read_package_plan, read_preparation_plan
-from orchestrator.subjects.symptoms.read import find_symptoms
-from orchestrator.subjects.users.node_calls import AccountNodes
-from orchestrator.subjects.users.spread import can_read_mounts, compare_accounts, reachable_storage_nodes
-from orchestrator.subjects.verify.scheduler import verify_schedule_of
 from states.health.next_kernel import NEXT_KERNEL, leaking_kernel_finding, next_kernel_finding
-from states.health.unserved import SHARE_REFUSES
-from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts
-from states.model.goal import RunLedger
-from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity, SideOf
+from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import CHECK, Advice
-from states.subjects.preparation.plan import preparation_problems
-from states.subjects.symptoms.problems import ALARM_KINDS as SYMPTOM_KINDS
-from states.subjects.symptoms.problems import QUIET_SECONDS, is_explained_by_maintenance
-from states.subjects.users.problems import (
-    ACCOUNT_CONFLICT,
-    ACCOUNTS_BEHIND,
-    ACCOUNTS_EXPORTED,
-    ACCOUNTS_UNTRUSTED,
-    ACCOUNTS_WENT_BACK,
-    account_problems,
-)
-from states.subjects.verify.record import VERIFY_OVERDUE, VerifyRecord, verify_overdue_alarm
-from states.subjects.verify.rules import BLOCKS_DIFFER, blocks_differ_alarm
 from states.watch.resync_limit import RESYNC_SLOW
-
-
-async def _ask_symptoms(question: Question) -> Answer:
-    """Ask the nodes for symptoms. A lost node keeps its own alarms, but not those of a resource, because the other node
-    may go on without it."""
-    config, facts = question.config, question.facts
-    # a share that is open would be in the way of somebody who unmounts it
-    spared = [node.name for node in facts.nodes if node.maintenance and question.may_repair]
-    found = await find_symptoms(question.remote, facts, question.now, notes=question.thorough, spared=spared)
-    unheard = set(question.running) - found.answered
-    unseen = set(config.storage_nodes) - set(question.reachable) - facts.nodes_fenced
-
-    def is_unchecked(alarm: Problem) -> bool:
-        if not isinstance(alarm.subject, LayerOnNode | SideOf):
-            return bool(unheard)
-        if alarm.code != SHARE_REFUSES.code:
-            return alarm.subject.node in unheard | unseen
-        described = (*(f"share {name}" for name in config.share), *(f"export {name}" for name in config.export))
-        is_described = any(alarm.about == f"{one} on {alarm.where}" for one in described)
-        return is_described and alarm.subject.node in found.shares_untried | unseen
-
-    return Answer(question.keep_raised(found.problems, is_unchecked), unheard=frozenset(unheard))
-
-
-async def _ask_preparation(question: Question) -> Answer:
-    nodes = question.facts.nodes
-    if all(side.configured for node in nodes for _, side in node.sides) or len(question.reachable) < len(nodes):
-        return Answer()
-    read = read_package_plan if any(node.user for node in nodes) else read_preparation_plan
-    return Answer(preparation_problems(await read(question.config, question.remote.transport)))
 
 
 async def _ask_next_kernel(question: Question) -> Answer:
     kernels = await fetch_next_kernels(question.remote, question.reachable)
     silent = frozenset(question.config.node_names) - {one.node for one in kernels}
     return Answer(filter(None, (next_kernel_finding(one) or leaking_kernel_finding(one) for one in kernels)), silent)
-
-
-async def _ask_accounts(question: Question) -> Answer:
-    """Compare the accounts of the nodes. A supervisor first gives each node the accounts that it lacks."""
-    section, nodes = question.config.supervise, AccountNodes(question.config, question.remote.transport)
-    names = reachable_storage_nodes(nodes, question.facts)
-    repairs = question.may_repair and section.layers.get("users", section.policy) == "repair"
-    repaired = [name for name in names if repairs and not question.facts.node(name).maintenance]
-    reads_mount = can_read_mounts(question.facts)
-    found = await compare_accounts(nodes, names, repaired, reads_mount=reads_mount)
-    silent = frozenset(question.config.node_names) - {one.node for one in found}
-    failed = {one.node for one in found if one.error and not one.pending}
-
-    def is_unchecked(alarm: Problem) -> bool:
-        needs_mount = alarm.code in (ACCOUNTS_UNTRUSTED.code, ACCOUNTS_WENT_BACK.code)
-        return not reads_mount if needs_mount else alarm.about in failed
-
-    problems = (problem for one in found for problem in account_problems(one))
-    return Answer(question.keep_raised(problems, is_unchecked), silent, silent if found else frozenset())
-
-
-async def _ask_verifies(question: Question) -> Answer:
-    """Report verifies that have found differing blocks, or are overdue. Starts nothing on a node."""
-    config, facts, known = question.config, question.facts, question.read_verifies()
-    if known.records is None:  # the journal may be out of date
-        return Answer(silent=frozenset(config.resource))
-    found: list[Problem | None] = [
-        blocks_differ_alarm(one) for one in known.last_results(config.resource) if one.blocks
-    ]
-    for name in filter(config.supervise.verify_days_of, config.resource):
-        wanted = config.wanted_resource_state(name)
-        if not any(facts.node(node).maintenance for node in wanted.nodes):
-            pair, record = worst_pair(facts, wanted, RunLedger()), known.records.get(name, VerifyRecord())
-            schedule = verify_schedule_of(config, pair)
-            found.append(verify_overdue_alarm(pair, schedule, record, question.now, known.failures.get(name, "")))
-    return Answer(filter(None, found))
 
 
 async def _ask_resync_limits(question: Question) -> Answer:
@@ -141,56 +54,23 @@ async def _ask_set_up(question: Question) -> Answer:
     return Answer(await set_up_findings(question.remote, question.facts))
 
 
-def _is_watched(config: Config, _facts: ClusterFacts) -> bool:
-    return config.supervise.policy != "off"
-
-
 def _is_in_maintenance(facts: ClusterFacts) -> bool:
     return any(node.maintenance for node in facts.nodes)
 
 
 _PLAIN_PROBES: tuple[Probe, ...] = (
-    Probe(
-        "symptoms",
-        _ask_symptoms,
-        AlarmRule(
-            SYMPTOM_KINDS,
-            lambda config, facts: (
-                _is_watched(config, facts) and not all(facts.node(name).maintenance for name in config.storage_nodes)
-            ),
-            every_seconds=120,
-            must_last_seconds=20,
-            first_after_seconds=120,
-            while_raised_seconds=20,
-            only_at_rest=True,
-            quiet_seconds=QUIET_SECONDS,
-            excuses=lambda config, facts, one: is_explained_by_maintenance(config.storage_nodes, facts, one),
-        ),
-    ),
-    Probe("preparation", _ask_preparation),
+    *(one for probes in exported_by_subjects("probe", "PROBES") for one in probes),
     Probe(
         "next kernel",
         _ask_next_kernel,
         AlarmRule(
             (NEXT_KERNEL,),
-            _is_watched,
+            is_watched,
             every_seconds=None,
             must_last_seconds=120,  # a package manager builds the module after it has unpacked the kernel
             while_raised_seconds=120,
         ),
     ),
-    Probe(
-        "accounts",
-        _ask_accounts,
-        AlarmRule(
-            (ACCOUNT_CONFLICT, ACCOUNTS_BEHIND, ACCOUNTS_EXPORTED, ACCOUNTS_UNTRUSTED, ACCOUNTS_WENT_BACK),
-            lambda config, facts: _is_watched(config, facts) and bool(config.server_name),
-            every_seconds=None,
-            must_last_seconds=20,  # `orchestrate user` may be at work, or a node may just be failing
-            first_after_seconds=20,  # a supervisor that has just begun to lead may have to take over
-        ),
-    ),
-    Probe("verifies", _ask_verifies, AlarmRule((BLOCKS_DIFFER, VERIFY_OVERDUE), lambda *_: True, every_seconds=5)),
     Probe(
         "resync limit",
         _ask_resync_limits,
@@ -206,7 +86,6 @@ _PLAIN_PROBES: tuple[Probe, ...] = (
     CLOCKS,
     LEFT_OUT,
     Probe("set-up", _ask_set_up, slow=True),
-    *(one for probes in exported_by_subjects("probe", "PROBES") for one in probes),
 )
 PROBES = tuple(map(wary_of_clocks, _PLAIN_PROBES))
 

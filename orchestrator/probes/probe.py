@@ -114,3 +114,8 @@ class Probe:
     ask: Callable[[Question], Awaitable[Answer]]
     alarm: AlarmRule | None = None
     slow: bool = False
+
+
+def is_watched(config: Config, _facts: ClusterFacts) -> bool:
+    """The usual `applies` of an alarm rule."""
+    return config.supervise.policy != "off"

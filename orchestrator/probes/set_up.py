@@ -8,10 +8,8 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.config.fence import unsafe_agent_problems
 from orchestrator.config.shared_settings import files_with_any_text
 from orchestrator.config.tolerated_mistakes import sample_password_problems, unexpanded_variable_warnings
-from orchestrator.drbd.adopt.settle_defaults import kept_default_problems
 from orchestrator.names import NamePublishError, our_addresses, sorted_addresses
 from orchestrator.names.create import create_back_end
 from orchestrator.node.redacting_transport import SecretRedactor
@@ -19,10 +17,12 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each
 from orchestrator.probes.as_found import as_found_findings
 from orchestrator.probes.upkeep import upkeep_findings
+from orchestrator.subjects.adoption.settle_defaults import kept_default_problems
 from orchestrator.subjects.comparison.offers import offer_findings
 from orchestrator.subjects.comparison.run import compare_nodes
 from orchestrator.subjects.domain.membership import domain_findings, serving_by_node
 from orchestrator.subjects.domain.node_calls import DomainNodes
+from orchestrator.subjects.fencing.section import unsafe_agent_problems
 from orchestrator.subjects.shares.findings import share_findings
 from states.health.boot_facts import BootFacts
 from states.health.cluster_findings import collect_findings

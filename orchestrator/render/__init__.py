@@ -16,13 +16,13 @@ from rich.text import Text
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
-from orchestrator.config.share_addresses import places_of_clients
 from orchestrator.drbd.forecasts import build_forecaster, losses_of_serving_nodes
 from orchestrator.node.job_record import describe_job
 from orchestrator.render.addresses import address_lines, describe_move
 from orchestrator.render.next_step import next_step_lines
 from orchestrator.render.what_if import what_if_table
 from orchestrator.run.journal import Record, UnfinishedStep
+from orchestrator.subjects.shares.addresses import places_of_clients
 from orchestrator.text.wrap_text import one_sentence_per_line, wrap_to_width
 from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.causes import has_lost_disk
@@ -42,6 +42,7 @@ from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
 from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import crash_overcount_note
+from states.model.arbiter import BY_HAND, NO_ARBITER
 from states.model.drill_record import DrillResult
 from states.model.facts import ClusterFacts, NodeFacts, PendingFenceFact
 from states.model.goal import Goal, RunLedger, WantedResource
@@ -63,7 +64,6 @@ from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.supervisor_limits import TAKEN_DOWN, refuse_node_in_maintenance
 from states.subjects.drift.problems import STANDING_KINDS, drift_problems, why_takeover_is_disabled
 from states.subjects.drill.last import last_drill
-from states.subjects.fencing.arbiter import BY_HAND, NO_ARBITER
 from states.subjects.installation.leadership import supervisor_status_of_nodes
 from states.subjects.quorum.messages import describe_tie_breaker_links, quorum_warnings
 from states.subjects.rehearsal.problems import rehearsal_problems

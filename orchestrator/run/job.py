@@ -12,6 +12,7 @@ import anyio
 from attrs import define, evolve, field, frozen
 
 from orchestrator.errors import OrchestrateError, StepFailedError
+from orchestrator.node.history import NodeHistoryError, append_history_on_node
 from orchestrator.node.lease import new_run_id, own_user_and_host
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each
@@ -20,15 +21,14 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.step_executor import StepExecutor
-from orchestrator.subjects.history.file import NodeHistoryError, append_history_on_node
 from orchestrator.tasks import background_tasks
+from states.history.records import Deed, DeedKind, JobEnd
 from states.model.facts import ClusterFacts
 from states.model.goal import Step
 from states.model.job import Job, JobKind
 from states.model.state_enums import Direction
 from states.model.state_table import Row, choose_row
 from states.rules.jobs import does_work_of, last_job_number, restores_left_by, with_earlier_restores
-from states.subjects.history.records import Deed, DeedKind, JobEnd
 
 Result = TypeVar("Result")
 

@@ -24,7 +24,6 @@ from orchestrator.config.folder import load_each
 from orchestrator.config.on_node_paths import NODE_CONFIG
 from orchestrator.config.shared_settings import is_shared_file
 from orchestrator.config.supervise import PageSection
-from orchestrator.drbd.adopt.run_surveys import settle_defaults_by_nodes, survey_and_complete_config
 from orchestrator.errors import ConfigError, LeaseHeldError, OrchestrateError, RefusedError
 from orchestrator.node.follow.follower_messages import StreamBroken
 from orchestrator.node.follow.node_follower import NO_HOLDER
@@ -34,14 +33,14 @@ from orchestrator.probes.probe import Question
 from orchestrator.probes.probe_alarms import create_probe_alarms
 from orchestrator.probes.viewer import ViewerProbes
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
-from orchestrator.subjects.history.recorder import HistoryRecorder
-from orchestrator.subjects.history.standby import StandbyHistory
+from orchestrator.subjects.adoption.run_surveys import settle_defaults_by_nodes, survey_and_complete_config
 from orchestrator.subjects.rehearsal.node_calls import TrialRunner
 from orchestrator.subjects.rehearsal.rehearser import Rehearser
 from orchestrator.subjects.rehearsal.system_disk import cover_read_only_folders
 from orchestrator.subjects.verify.scheduler import VerifyScheduler
 from orchestrator.supervisor import systemd_notify
 from orchestrator.supervisor.config_change_alarm import COMPARE_SECONDS, ConfigChangeAlarm
+from orchestrator.supervisor.history_recorder import HistoryRecorder
 from orchestrator.supervisor.lead import LeadBeginning, LeadWaiter
 from orchestrator.supervisor.listeners.alerts import alarms_as_last_told, load_standing_alarms
 from orchestrator.supervisor.listeners.create import WrapAlerts, create_listeners
@@ -51,6 +50,7 @@ from orchestrator.supervisor.listeners.protocols import SnapshotListener
 from orchestrator.supervisor.observe.fair_share import FairShareScheduler
 from orchestrator.supervisor.observe.observer import Observer
 from orchestrator.supervisor.observe.standby import Standby
+from orchestrator.supervisor.standby_history import StandbyHistory
 from orchestrator.supervisor.supervisor import (
     Supervisor,
     alarms_from_journal,

@@ -12,12 +12,12 @@ from orchestrator.config.digest import config_digest
 from orchestrator.node.follow.follower_messages import StreamBroken
 from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.subjects.history.standby import StandbyHistory
 from orchestrator.supervisor.observe.observer import Observer
+from orchestrator.supervisor.standby_history import StandbyHistory
 from orchestrator.supervisor.supervisor import snapshot_with_alarms
+from states.history.records import HistoryRecord
 from states.model.generation_identifiers import Identifiers
 from states.model.state_enums import Direction
-from states.subjects.history.records import HistoryRecord
 from states.subjects.installation.leadership import (
     LEAVING_UNSEEN,
     is_lead_free,

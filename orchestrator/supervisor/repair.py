@@ -16,13 +16,13 @@ from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import LookMadeAhead
 from orchestrator.run.progress_listener import SilentProgressListener
 from states.health.take_over_readiness import lost_node_and_successor
+from states.history.records import read_step_key
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RefusalKind, RunLedger, Step
 from states.model.state_enums import Role
 from states.planning.repair.limits import repair_step_keys_and_targets
 from states.planning.repair.plan import PlannedRepair
 from states.planning.waiting_advice import cluster_fences_by_itself, running_fences
-from states.subjects.history.records import read_step_key
 from states.watch.alarm_timing import nodes_in_reboot
 from states.watch.cluster_snapshot import ClusterSnapshot
 

@@ -11,15 +11,16 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import Factory, define, field
 
-from orchestrator.config.service import ServiceSection
 from orchestrator.node.run_health_checks import run_health_check_round
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import run_program
 from orchestrator.remote_command import Command
 from orchestrator.subjects.service.health_checks import SMB_PORT, HealthCheck, checked_addresses, health_checks_of
+from orchestrator.subjects.service.section import ServiceSection
 from orchestrator.supervisor.observe.stalls import KEPT_STALLS, AddressSilenceDetector
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, Transport
+from states.history.records import Pause
 from states.model.service_checks import (
     CheckHistory,
     CheckOutcome,
@@ -29,7 +30,6 @@ from states.model.service_checks import (
     choose_checker_and_server_nodes,
     is_server_lost,
 )
-from states.subjects.history.records import Pause
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 # Stands in for the rounds of a service's checks while the service is well, and starts almost no process.

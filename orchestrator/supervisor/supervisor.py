@@ -44,6 +44,7 @@ from orchestrator.supervisor.service_checker import ServiceChecker
 from states.health.assessment import Assessment
 from states.health.problem_kinds import alarm_from_record
 from states.health.unserved import facts_with_probed_outages
+from states.history.records import Pause
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import RunLedger
@@ -53,7 +54,6 @@ from states.model.service_checks import facts_with_answering_addresses, facts_wi
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.planning.repair.limits import RepairAttempt, RepairHistory
 from states.planning.repair.plan import PlannedRepair, RepairPolicies, SupervisorDecision
-from states.subjects.history.records import Pause
 from states.watch.alarm_timing import (
     AlarmTimer,
     Moment,

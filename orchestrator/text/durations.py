@@ -7,6 +7,8 @@ from datetime import UTC, datetime
 from fractions import Fraction
 from typing import NamedTuple
 
+TIME_OF_DAY = "([01]?[0-9]|2[0-3]):([0-5][0-9])"
+
 
 class TimeUnit(NamedTuple):
     """The unit of a key of cluster.toml, which declares it as `Annotated[int, SECONDS]`."""

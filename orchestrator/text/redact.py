@@ -6,6 +6,8 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+UNREAD_PREFIX = "not read: "
+"""Begins the text that stands in the place of a secret whose file, variable or credential cannot be read."""
 HIDDEN = "(hidden)"
 _VALUE = r"""(?!\(hidden\))(?:"[^"]*"|'[^']*'|\S+)"""
 _WORD = r"[\w-]*(?:passw(?:or)?d|passphrase)"

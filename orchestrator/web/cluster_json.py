@@ -13,12 +13,12 @@ from typing import Any
 from attrs import asdict, evolve
 
 from orchestrator.config import Config
-from orchestrator.config.share_addresses import places_of_clients
 from orchestrator.drbd.forecasts import build_forecaster, repair_policies
 from orchestrator.node.job_record import describe_job
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.node.records import drill_to_json
 from orchestrator.render.addresses import describe_move
+from orchestrator.subjects.shares.addresses import places_of_clients
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, SnapshotBoard
 from orchestrator.supervisor.observe.condition_tracker import moving_addresses
 from orchestrator.text.wrap_text import split_prose_and_commands
@@ -31,14 +31,14 @@ from states.health.room import file_system_rooms
 from states.health.serving_summary import ServingState, is_out_of_sight, list_names
 from states.health.take_over_readiness import TakeOver, TakeOverReadiness, describe_deciding_device
 from states.health.worst_node_pair import diagnose_worst_node_pair
+from states.history.incident_words import KIND_WORDS
+from states.history.incidents import History, IncidentKind
+from states.history.records import Condition, Served
 from states.machines.addresses import recorded_move
 from states.model.facts import ClusterFacts
 from states.model.layer_names import machine_label
 from states.model.problem import Problem, Severity, worst_first
 from states.rules.jobs import unfinished_jobs
-from states.subjects.history.incident_words import KIND_WORDS
-from states.subjects.history.incidents import History, IncidentKind
-from states.subjects.history.records import Condition, Served
 from states.watch.alarm_timing import nodes_in_reboot
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_health import lacks_promised_take_over, outage_outlook

@@ -20,8 +20,8 @@ from orchestrator.web.cluster_json import (
     unwatched_cluster_status,
 )
 from orchestrator.web.split_brain_json import WallAndMonotonicTime, split_brains_to_json
+from states.history.incidents import History
 from states.model.facts import ClusterFacts
-from states.subjects.history.incidents import History
 
 MIN_EVENT_GAP_SECONDS = 0.1
 """Shortest time between two events, in seconds, so that a storm is not sent one by one."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from states.subjects.history.incident_words import (
+from states.history.incident_words import (
     KIND_WORDS,
     describe_cause,
     describe_drill,
@@ -17,9 +17,9 @@ from states.subjects.history.incident_words import (
     summarize_history,
     summarize_incident,
 )
-from states.subjects.history.incidents import History, Incident
-from states.subjects.history.periods import ServiceLevel
-from states.subjects.history.records import Deed
+from states.history.incidents import History, Incident
+from states.history.periods import ServiceLevel
+from states.history.records import Deed
 
 Document = dict[str, Any]
 

@@ -12,10 +12,10 @@ from xml.etree.ElementTree import Element, tostring
 
 from orchestrator import __version__
 from orchestrator.web.history_json import Document, history_to_json
+from states.history.incident_words import KIND_WORDS, format_availability
+from states.history.incidents import History
+from states.history.periods import ServiceLevel
 from states.model.size_format import format_span
-from states.subjects.history.incident_words import KIND_WORDS, format_availability
-from states.subjects.history.incidents import History
-from states.subjects.history.periods import ServiceLevel
 
 FILES = Path(__file__).parent / "files"
 STYLE_SHEETS = ("colours.css", "history.css", "report.css")

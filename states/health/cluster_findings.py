@@ -33,6 +33,7 @@ from states.health.problem_kinds import (
 from states.health.room import full_file_system_alarms
 from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import are_both_sides_new, is_missing_metadata
+from states.model.arbiter import BY_HAND, NO_ARBITER
 from states.model.connection_settings import auto_discard_warning
 from states.model.facts import ClusterFacts, DrbdGeneration, LayerFact, NodeFacts
 from states.model.goal import Goal, RefusalKind, Refused, RunLedger, WantedResource
@@ -67,7 +68,6 @@ from states.rules.other_cluster_managers import RULE as OTHER_MANAGER_RULE
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.rule_context_and_violation import advise_install_or_repair, advise_repair_on_node
 from states.subjects.drift.problems import drift_problems
-from states.subjects.fencing.arbiter import BY_HAND, NO_ARBITER
 from states.subjects.splitbrain.rules import describe_unreadable_record
 
 MIXED_VERSIONS = ProblemKind("mixed-versions", Severity.NOTICE)

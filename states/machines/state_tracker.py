@@ -14,38 +14,16 @@ from typing import Any
 from attrs import define, field, frozen
 from transitions import Machine
 
-from states.machines import layer, resource
+from states.machines import layer, node, resource
 from states.model.state_enums import Layer, Node, Recovery, Resource, TransitionTrigger
 from states.model.state_table import Row
-from states.subjects.splitbrain import table
-
-# The machine of one node, as far as an orchestrator that comes by SSH can know it.
-#
-# Unreachable says nothing about what the node does: it counts as Primary and mounted until it is fenced and that is
-# confirmed (rule unknown-is-not-down). This table only names the moves that are seen. The steps that switch a node
-# off are rows of `failover`.
-
-
-N = Node
-
-# fmt: off
-TABLE: tuple[Row, ...] = (
-    #   event        from           to             by
-    Row("lost",      N.REACHABLE,   N.UNREACHABLE, TransitionTrigger.FEARED),
-    Row("answers",   N.UNREACHABLE, N.REACHABLE,   TransitionTrigger.AWAITED, because="the node may be booting"),
-    Row("shot",      N.UNREACHABLE, N.FENCING,     TransitionTrigger.FEARED),
-    Row("confirmed", N.FENCING,     N.FENCED,      TransitionTrigger.AWAITED, because="the power device confirms"),
-    Row("missed",    N.FENCING,     N.UNREACHABLE, TransitionTrigger.FEARED),
-    Row("back",      N.FENCED,      N.REACHABLE,   TransitionTrigger.AWAITED, because="the node boots"),
-)
-# fmt: on
-
+from states.subjects.splitbrain import table as split_brain_recovery
 
 TABLES: dict[type[Enum], tuple[Row, ...]] = {
     Resource: resource.TABLE,
-    Recovery: table.TABLE,
+    Recovery: split_brain_recovery.TABLE,
     Layer: layer.TABLE,
-    Node: TABLE,
+    Node: node.TABLE,
 }
 SEEN, UNEXPECTED = "seen", ""
 """The event of a machine's first state, and of a move that its table does not have."""

@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 from attrs import Factory, evolve, field, frozen
 
+from states.model.arbiter import NO_ARBITER, Arbiter
 from states.model.by_name import TupleByName
 from states.model.consent import Consent
 from states.model.facts import ClusterFacts
@@ -22,7 +23,6 @@ from states.model.sizes import NO_SIZES, WantedSizes
 from states.model.state_enums import Direction
 from states.model.state_table import Row, choose_row
 from states.model.step_definition import StepKey, StepKind
-from states.subjects.fencing.arbiter import NO_ARBITER, Arbiter
 
 Args = TypeVar("Args")
 

@@ -12,9 +12,9 @@ from functools import cache, lru_cache
 
 from attrs import evolve, field, frozen
 
+from states.model.arbiter import NO_ARBITER, Arbiter
 from states.model.by_name import TupleByName
 from states.model.layer_names import layer_id
-from states.subjects.fencing.arbiter import NO_ARBITER, Arbiter
 
 
 @frozen

@@ -18,7 +18,7 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, ReplicationState, Resource, TransitionTrigger
 from states.model.step_effects import PlannedStep, as_up_to_date, expected_net_settings, with_layers
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair, merge_node_pair_facts_back
-from states.subjects.quorum import table
+from states.subjects.quorum import table as tie_breaker
 from states.subjects.quorum.plan import side_with_links_connected
 
 RESYNC_VERDICTS = frozenset(
@@ -136,7 +136,7 @@ def facts_after_event(facts: ClusterFacts, waiting: Waiting, wanted: WantedResou
         return _after_running_steps_end(facts, waiting.nodes)
     if wanted is None:
         return with_layers(facts, waiting.nodes, [waiting.layer], Layer.DOWN if event == "stopped" else Layer.UP)
-    if event == table.FOUND.event:
+    if event == tie_breaker.FOUND.event:
         for node in [facts.node(name) for name in waiting.nodes]:
             facts = facts.with_node(
                 node.with_side(wanted.name, map_volumes(node.side(wanted.name), side_with_links_connected))

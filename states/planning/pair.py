@@ -13,7 +13,7 @@ from states.diagnosis.stuck_refusals import (
     refusal_for_stuck_state,
     wait_or_refuse_unknown_version,
 )
-from states.machines import resource
+from states.machines import resource as resources
 from states.machines.degraded import BESIDE_OUTDATED
 from states.machines.resource import (
     classify_pair,
@@ -101,8 +101,8 @@ def _side_to_promote_first(pair: Pair) -> ResourceOnNode:
     return next((side for side in pair.sides if side.node == name), pair.sides[0])
 
 
-SINGLE_SIDE_ROWS = tuple(row for row in resource.TABLE if row.on is OnNodes.EACH)
-PAIR_ROWS = tuple(row for row in resource.TABLE if row.on is not OnNodes.EACH)
+SINGLE_SIDE_ROWS = tuple(row for row in resources.TABLE if row.on is OnNodes.EACH)
+PAIR_ROWS = tuple(row for row in resources.TABLE if row.on is not OnNodes.EACH)
 """Rows a node takes by itself, and those of the pair."""
 ROWS_THAT_AWAIT_RESYNC = tuple(row for row in PAIR_ROWS if row.on is not OnNodes.SOURCE)
 
@@ -191,9 +191,9 @@ def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...],
     alone = _single_side_transitions(pair, target, goal.direction)
     if alone:
         return _gate_steps_of_table_rows(run, wanted, alone)
-    awaits = state in resource.RESYNC_STATES and must_promotion_await_resync(evolve(run, facts=whole), wanted)
+    awaits = state in resources.RESYNC_STATES and must_promotion_await_resync(evolve(run, facts=whole), wanted)
     rows = ROWS_THAT_AWAIT_RESYNC if awaits else PAIR_ROWS
-    row = next_row_towards_goal(resource.TABLE, state, target, goal.direction, pair, rows)
+    row = next_row_towards_goal(resources.TABLE, state, target, goal.direction, pair, rows)
     if row is None or row.source is Resource.UNKNOWN:
         return busy or _decide_when_no_row_applies(run, pair, state)
     if row.by is TransitionTrigger.AWAITED:
@@ -204,21 +204,21 @@ def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...],
 
 def _move_primary_with_diskless_side(run: RunState, pair: Pair) -> Decision | None:
     """Move only the Primary role. The lost disk needs a person, and clients must not wait for that."""
-    row = next_row_towards_goal(resource.TABLE, Resource.DOWN, Resource.DOWN, Direction.UP, pair, PAIR_ROWS)
+    row = next_row_towards_goal(resources.TABLE, Resource.DOWN, Resource.DOWN, Direction.UP, pair, PAIR_ROWS)
     return None if row is None else _gate_steps_of_table_rows(run, pair.wanted, target_sides_for_row(pair, row))
 
 
 def _target_keeping_primaries(pair: Pair, target: Resource) -> Resource:
     """Return the target state, raised to the number of sides that are Primary already, because `up` takes no role
     away."""
-    return resource.HEALTHY[max(resource.HEALTHY.index(target), len(pair.primary_sides))]
+    return resources.HEALTHY[max(resources.HEALTHY.index(target), len(pair.primary_sides))]
 
 
 def _is_goal_state_reached(goal: Goal, pair: Pair, state: Resource, target: Resource) -> bool:
     if goal.direction is Direction.DOWN:
         return not any(side.configured or side.configured is None for side in pair.sides)
     # `up` takes no role away
-    return not must_move_primary_role(pair) and state in resource.HEALTHY[resource.HEALTHY.index(target) :]
+    return not must_move_primary_role(pair) and state in resources.HEALTHY[resources.HEALTHY.index(target) :]
 
 
 def _confirm_goal_reached(goal: Goal, facts: ClusterFacts, pair: Pair) -> Decision:
@@ -262,7 +262,7 @@ def _single_side_transitions(pair: Pair, target: Resource, way: Direction) -> li
         if target is Resource.DOWN and not side.configured:
             continue
         row = next_row_towards_goal(
-            resource.TABLE, _side_state_for_target(side, target), target, way, pair, SINGLE_SIDE_ROWS
+            resources.TABLE, _side_state_for_target(side, target), target, way, pair, SINGLE_SIDE_ROWS
         )
         if (
             row is not None
@@ -326,7 +326,7 @@ def _wait_for_event_or_refuse(run: RunState, pair: Pair, row: Row) -> Decision:
     wanted = pair.wanted
     # they would connect by themselves
     if row.source in (Resource.CONNECTING, Resource.DEGRADED) and not pair.is_connected:
-        probe = Step.from_row(resource.row_of_event("connect"), pair.sides[0].node, wanted.name)
+        probe = Step.from_row(resources.row_of_event("connect"), pair.sides[0].node, wanted.name)
         violation = find_step_violation(run.facts, probe, wanted, run.goal)
         if violation is not None:
             return violation.to_refusal(evolve(probe, node=" and ".join(wanted.nodes)))

@@ -40,31 +40,22 @@ from states.model.state_enums import ConnectionState, Direction, DiskState, Laye
 from states.model.state_table import Row
 from states.model.step_kinds import Action
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
-from states.rules import config_safety_rules, disk_safety_rules, jobs, stale_copy
+from states.rules import config_safety_rules as config_rules
+from states.rules import disk_safety_rules as disk_rules
+from states.rules import jobs, stale_copy
 from states.rules.fence_running_node import may_fence_running_peer
 from states.rules.node_reachability import advice_for_unreachable_node
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
 from states.rules.rule_context_and_violation import RuleContext, RuleViolation, SafetyRule, first_violation
 from states.rules.supervisor_limits import refuse_unattended_step
-from states.subjects.fencing import tickets
 from states.subjects.fencing.agents import AGENTS
 from states.subjects.fencing.steps import FENCE_PEER
+from states.subjects.fencing.tickets import RULES as TICKET_RULES
 from states.subjects.fencing.tickets import may_take_over_by_ticket
-from states.subjects.growth import rules
+from states.subjects.growth import rules as size_rules
 from states.subjects.growth.steps import ADD_METADATA, MAKE_ROOM
 from states.subjects.rehearsal.problems import old_copy
-from states.subjects.splitbrain.rules import (
-    refuse_conflicting_victim,
-    refuse_discard_before_save,
-    refuse_if_device_in_use,
-    refuse_if_record_unreadable,
-    refuse_if_survivor_unhealthy,
-    refuse_if_survivor_would_lose,
-    refuse_if_third_node_primary,
-    refuse_if_victim_in_use,
-    refuse_unjustified_power_cycle,
-    refuse_without_valid_consent,
-)
+from states.subjects.splitbrain import rules as losses
 from states.subjects.splitbrain.steps import DISCARDS, RECORD_CONSENT, SAVE
 from states.subjects.upgrade import rules as upgrade_rules
 from states.subjects.verify.rules import why_verify_cannot_run
@@ -216,7 +207,7 @@ def _refuse_stop_while_in_use(asked: RuleContext) -> Found:
     standing_on = describe_layer_using_resource(asked.goal, asked.facts, asked.wanted)
     if standing_on:
         return standing_on, "first stop what uses the resource. To see it: orchestrate status"
-    return refuse_if_device_in_use(asked.own_side, asked.wanted.name) if asked.goal.stack is None else None
+    return losses.refuse_if_device_in_use(asked.own_side, asked.wanted.name) if asked.goal.stack is None else None
 
 
 def _refuse_lone_start_on_stale_data(asked: RuleContext) -> Found:
@@ -348,9 +339,9 @@ def _refuse_bad_recovery_record(asked: RuleContext) -> Found:
     """Recovery steps must name the victim on record. Any other step that cannot be undone needs readable records."""
     recovers = asked.step.kind in (*DISCARDS, SAVE, RECORD_CONSENT)
     return (
-        refuse_conflicting_victim(asked.discard_context)
+        losses.refuse_conflicting_victim(asked.discard_context)
         if recovers
-        else refuse_if_record_unreadable(asked.discard_context)
+        else losses.refuse_if_record_unreadable(asked.discard_context)
     )
 
 
@@ -400,9 +391,9 @@ RULES: dict[str, SafetyRule] = {
         ),
         SafetyRule("one-node-file-system", _refuse_promote_if_peer_mounted),
         *upgrade_rules.RULES,
-        *disk_safety_rules.RULES,
-        *config_safety_rules.RULES,
-        *rules.RULES,
+        *disk_rules.RULES,
+        *config_rules.RULES,
+        *size_rules.RULES,
         SafetyRule("layer-needs-lower", _refuse_if_lower_layer_not_up),
         SafetyRule("promote-up-to-date", _refuse_promote_of_stale_disk),
         SafetyRule("dual-primary-gate", _refuse_unsafe_dual_primary),
@@ -413,19 +404,27 @@ RULES: dict[str, SafetyRule] = {
         SafetyRule("stop-from-top", _refuse_stop_while_in_use),
         SafetyRule("only-older-steps-down", _refuse_demote_of_newer_data),
         SafetyRule("unknown-is-not-down", _refuse_if_peer_state_unknown),
-        SafetyRule("no-discard-without-consent", lambda asked: refuse_without_valid_consent(asked.discard_context)),
+        SafetyRule(
+            "no-discard-without-consent", lambda asked: losses.refuse_without_valid_consent(asked.discard_context)
+        ),
         SafetyRule("one-victim", _refuse_bad_recovery_record),
-        SafetyRule("victim-is-idle", lambda asked: refuse_if_victim_in_use(asked.discard_context)),
-        SafetyRule("never-discard-the-only-good", lambda asked: refuse_if_survivor_unhealthy(asked.discard_context)),
-        SafetyRule("primary-first", lambda asked: refuse_if_third_node_primary(asked.facts, asked.wanted)),
-        SafetyRule("save-before-discard", lambda asked: refuse_discard_before_save(asked.discard_context)),
-        SafetyRule("fence-the-hung-victim-only", lambda asked: refuse_unjustified_power_cycle(asked.discard_context)),
+        SafetyRule("victim-is-idle", lambda asked: losses.refuse_if_victim_in_use(asked.discard_context)),
+        SafetyRule(
+            "never-discard-the-only-good", lambda asked: losses.refuse_if_survivor_unhealthy(asked.discard_context)
+        ),
+        SafetyRule("primary-first", lambda asked: losses.refuse_if_third_node_primary(asked.facts, asked.wanted)),
+        SafetyRule("save-before-discard", lambda asked: losses.refuse_discard_before_save(asked.discard_context)),
+        SafetyRule(
+            "fence-the-hung-victim-only", lambda asked: losses.refuse_unjustified_power_cycle(asked.discard_context)
+        ),
         *witness_rules.RULES,
         SafetyRule("fence-the-lost-only", _refuse_unjustified_fencing),
-        *tickets.RULES,
+        *TICKET_RULES,
         *jobs.RULES,
         SafetyRule("verify-at-rest", lambda asked: why_verify_cannot_run(asked.resource_pair)),
-        SafetyRule("discards-the-victim-only", lambda asked: refuse_if_survivor_would_lose(asked.discard_context)),
+        SafetyRule(
+            "discards-the-victim-only", lambda asked: losses.refuse_if_survivor_would_lose(asked.discard_context)
+        ),
     )
 }
 """Every rule, in the order in which they are asked. A kind of step names those that judge it."""

@@ -14,13 +14,13 @@ from attrs import evolve
 from states.diagnosis.causes import has_lost_disk
 from states.health.data_safety import CopiesState
 from states.health.serving_summary import ServingState, ServingSummary, list_names
+from states.history.records import WRITES_WAITED, Condition, Deed, DeedKind, Pause, PauseCause, Served
 from states.machines.addresses import address_holders
 from states.model.facts import ClusterFacts
 from states.model.problem import Severity
 from states.model.state_enums import Role
 from states.planning.waiting_advice import cluster_fences_by_itself
 from states.rules.node_reachability import evidence_node_is_running
-from states.subjects.history.records import WRITES_WAITED, Condition, Deed, DeedKind, Pause, PauseCause, Served
 from states.watch.cluster_snapshot import ClusterSnapshot, UnseenChange
 
 

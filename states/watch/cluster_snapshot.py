@@ -12,12 +12,12 @@ from functools import cached_property
 from attrs import Factory, evolve, field, frozen
 
 from states.health.assessment import Assessment
+from states.history.records import Pause
 from states.machines.layer_state import stack_with_services_placed
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.problem import Problem
 from states.model.state_enums import Resource, Role
-from states.subjects.history.records import Pause
 from states.subjects.verify.rules import VerifyResult
 from states.watch.resync_stall import ResyncProgress
 from states.watch.state_colours import state_beside_primary

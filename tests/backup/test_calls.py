@@ -15,12 +15,12 @@ import pytest
 from attrs import evolve
 from click.testing import CliRunner
 
-from orchestrator.config.backup import BackupSection
 from orchestrator.subjects.backup import command as cli
 from orchestrator.subjects.backup import start as starting
 from orchestrator.subjects.backup.command import stop_backup
 from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups
 from orchestrator.subjects.backup.on_node.job import unit_settings
+from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.backup.sheet import SheetTrial
 from orchestrator.transport import CommandExited
 from states.subjects.backup.record import BackupRecord, GoodBackup, GoodTrial, JobOnNode, Stage

@@ -10,13 +10,13 @@ import pytest
 from attrs import evolve
 
 from orchestrator.config import load
-from orchestrator.config.backup import BackupSection
 from orchestrator.config.without_secrets import config_without_secrets
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.backup.command import table_of_backups
 from orchestrator.subjects.backup.init_from_sheet import addresses_of_clients, merge_configs
 from orchestrator.subjects.backup.on_node.backup_job import choose_sample, compare_restored
 from orchestrator.subjects.backup.on_node.failure import JobError
+from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.backup.sheet import lines_for_first_backup, read_sheet, render_sheet
 from orchestrator.subjects.installation.settings import settings_files
 from states.model.facts import ClusterFacts

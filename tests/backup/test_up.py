@@ -7,9 +7,9 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.sim.layers.stage import stack_config
-from orchestrator.config.backup import BackupSection
-from orchestrator.config.share import ShareSection
 from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups, nodes_with
+from orchestrator.subjects.backup.section import BackupSection
+from orchestrator.subjects.shares.section import ShareSection
 from states.model.state_enums import Layer
 from states.subjects.backup.record import BackupRecord, JobOnNode, Stage
 from tests.sim.long_copy_support import during_first_copy, with_fencing

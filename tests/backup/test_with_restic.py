@@ -12,11 +12,11 @@ import pytest
 from fixtures.lab import LabError
 from orchestrator.cli.init_new_pair import NewPairOptions
 from orchestrator.config import load
-from orchestrator.config.backup import BackupSection
-from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
+from orchestrator.subjects.adoption.generate_config import SshDestination
 from orchestrator.subjects.backup.init_from_sheet import write_rebuilt_pair
 from orchestrator.subjects.backup.nodes import BackupNodes
+from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.backup.sheet import render_sheet
 from orchestrator.subjects.backup.start import start_backup
 from tests.backup.office_support import (

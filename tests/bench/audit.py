@@ -20,7 +20,7 @@ from tests.bench import debian_packages
 from tests.bench.folder import bench_folder
 from tests.bench.progress import Progress, table
 from tests.bench.working_day import LOADS, SPEC, Desk
-from tests.lab import working_day_support
+from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, Cluster, booted
 
 UNWATCHED = '\n[share.unwatched]\npath = "unwatched"\nwrite = ["*"]\noptions = {"full_audit:syslog" = "no"}\n'
@@ -45,14 +45,14 @@ SEARCHES = {
 
 
 def speed_table(pair: Cluster, layout: str, rounds: int, progress: Progress) -> str:
-    watched = working_day_support.Server(working_day_support.ADDRESSES[layout])
+    watched = day.Server(day.ADDRESSES[layout])
     servers = {"without": evolve(watched, share="unwatched", folder="/srv/files/unwatched"), "with": watched}
     rates = {load.name: {name: list[float]() for name in servers} for load in LOADS}
     for number in range(rounds):
-        working_day_support.take_version(pair)
+        day.take_version(pair)
         desks = {name: Desk(pair, server, f"round{number}") for name, server in servers.items()}
         for desk in desks.values():
-            working_day_support.smbclient(pair, desk.server, [f"mkdir {desk.folder}"])
+            day.smbclient(pair, desk.server, [f"mkdir {desk.folder}"])
         for load in LOADS:
             for name in sorted(desks, reverse=bool(number % 2)):
                 progress.now(f"{load.name}, {name} the audit")
@@ -67,7 +67,7 @@ def speed_table(pair: Cluster, layout: str, rounds: int, progress: Progress) -> 
 def search_table(pair: Cluster) -> str:
     def seconds(words: str) -> str:
         began = time.monotonic()
-        working_day_support.type_and_succeed(pair, f"orchestrate audit {words}")
+        day.type_and_succeed(pair, f"orchestrate audit {words}")
         return f"{time.monotonic() - began:.1f}"
 
     before = {name: seconds(words) for name, words in SEARCHES.items()}
@@ -80,9 +80,9 @@ def search_table(pair: Cluster) -> str:
 @click.option(
     "--layout",
     "layouts",
-    type=click.Choice(list(working_day_support.ADDRESSES)),
+    type=click.Choice(list(day.ADDRESSES)),
     multiple=True,
-    default=list(working_day_support.ADDRESSES),
+    default=list(day.ADDRESSES),
 )
 @click.option("--disk-kind", type=click.Choice(list(DISK_KINDS)), default="rotating", show_default=True)
 @click.option("--rounds", type=click.IntRange(1), default=3, show_default=True)
@@ -95,9 +95,9 @@ def main(layouts: tuple[str, ...], disk_kind: str, rounds: int) -> None:
             booted(Path(folder, "lab"), evolve(SPEC, disk_kind=disk_kind, disks=1)) as lab,
         ):
             debian_packages.install(lab, {CLIENT: ("dbench",)})
-            pair = working_day_support.describe_pair(lab, Path(folder), layout)
+            pair = day.describe_pair(lab, Path(folder), layout)
             pair.at.write_text(pair.at.read_text() + UNWATCHED)
-            working_day_support.start_pair(pair)
+            day.start_pair(pair)
             click.echo(f"\n{search_table(pair)}\n")
             click.echo(f"\n{speed_table(pair, layout, rounds, progress)}\n")
 

@@ -33,7 +33,7 @@ from tests.bench import commands_on_node
 from tests.bench.commands_on_node import path_of
 from tests.bench.folder import bench_folder
 from tests.bench.progress import Progress, table
-from tests.lab import working_day_support
+from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, N2, Cluster, booted, knows_leaking_kernels
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
@@ -46,7 +46,7 @@ DAYS, EVENTS_PER_FILE = 3, 10
 """Each size adds so many days, each with a version and a backup."""
 MOST_RUNS, ENOUGH_SECONDS = 3, 4.0
 NODE_PROGRAM = Path(commands_on_node.__file__).read_text()
-SERVE_ALONE = f"set -e\n{working_day_support.UP_ALONE}drbdadm primary --force r0{working_day_support.MOUNT_BY_HAND}"
+SERVE_ALONE = f"set -e\n{day.UP_ALONE}drbdadm primary --force r0{day.MOUNT_BY_HAND}"
 
 
 @frozen
@@ -81,7 +81,7 @@ class Office:
     numbers: Iterator[int] = Factory(count)
 
     def type(self, line: str) -> str:
-        return working_day_support.type_and_succeed(self.pair, line)
+        return day.type_and_succeed(self.pair, line)
 
     def on_node(self, node: str, *words: object) -> str:
         command = shlex.join(("python3", "-", *map(str, words)))
@@ -92,14 +92,10 @@ class Office:
 
     def add_share(self) -> None:
         name = f"team{next(self.numbers)}"
-        self.add_to_config(
-            f'\n[share.{name}]\npath = "{name}"\nwrite = ["@staff"]\nread = ["{working_day_support.USER}"]\n'
-        )
+        self.add_to_config(f'\n[share.{name}]\npath = "{name}"\nwrite = ["@staff"]\nread = ["{day.USER}"]\n')
 
     def grow_to(self, size: Size) -> None:
-        users = (
-            f"user{number},{working_day_support.PASSWORD},staff\n" for number in range(self.size.people, size.people)
-        )
+        users = (f"user{number},{day.PASSWORD},staff\n" for number in range(self.size.people, size.people))
         (self.pair.folder / "users.csv").write_text("user,password,groups\n" + "".join(users))
         self.type("orchestrate user add --yes --from users.csv")
         for _ in range(self.size.people, size.people):
@@ -108,7 +104,7 @@ class Office:
         self.on_node(node := serving(self.pair), "write", TOP, self.size.files, size.files, 1)
         for number in range(DAYS):
             self.on_node(node, "write", TOP, number, size.files, 199)
-            working_day_support.take_version(self.pair)
+            day.take_version(self.pair)
             self.type("orchestrate backups now")
         self._write_audit_log(range(self.size.files, size.files))
         self.size = size
@@ -131,7 +127,7 @@ class Office:
         """smbclient keeps its file open until its input ends."""
         with ExitStack() as stack:
             for number in range(self.size.people):
-                login = f"-U{f'user{number}' if number else working_day_support.USER}%{working_day_support.PASSWORD}"
+                login = f"-U{f'user{number}' if number else day.USER}%{day.PASSWORD}"
                 argv = ["smbclient", f"//{addresses[number % len(addresses)]}/files", login, "-t600"]
                 client = subprocess.Popen(
                     [*self.pair.lab.network.enter(), *argv], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0
@@ -259,15 +255,13 @@ def program_of(checkout: Path, folder: Path) -> tuple[str, ...]:
 def new_office(folder: Path, layout: str, checkout: Path) -> Iterator[Office]:
     with booted(folder / "lab", SPEC) as lab, containers(folder, ["vault"], network=lab.network) as (vault,):
         vault.run(START_REPOSITORY, check=True)
-        office = Office(
-            evolve(working_day_support.describe_pair(lab, folder, layout), program=program_of(checkout, folder))
-        )
+        office = Office(evolve(day.describe_pair(lab, folder, layout), program=program_of(checkout, folder)))
         text = office.pair.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n")
         text = text if knows_leaking_kernels(office.pair.program) else text.replace(ANY_KERNEL, "")
         office.pair.at.write_text(text.replace("[samba]\n", "[samba]\nsync_names = false\n"))
         office.add_to_config(BACKUP.format(repository=f"rest:http://{vault.address}:8000/nas"))
         office.add_to_config("at = []\ntrial_days = 0\n")
-        working_day_support.start_pair(office.pair)
+        day.start_pair(office.pair)
         yield office
 
 
@@ -283,8 +277,8 @@ def cost_table(layout: str, costs: dict[Size, dict[str, Cost]]) -> str:
 @click.command()
 @click.option(
     "--layout",
-    type=click.Choice(list(working_day_support.ADDRESSES)),
-    default=working_day_support.BOTH_SERVE,
+    type=click.Choice(list(day.ADDRESSES)),
+    default=day.BOTH_SERVE,
     show_default=True,
 )
 @click.option(
@@ -310,7 +304,7 @@ def main(layout: str, checkout: Path, words: tuple[str, ...], sizes: tuple[str, 
         for size, column in costs.items():
             progress.now(f"making {size}")
             office.grow_to(size)
-            with office.users_at_work(working_day_support.ADDRESSES[layout]):
+            with office.users_at_work(day.ADDRESSES[layout]):
                 for row in (row for row in rows if row is not SPLIT_BRAIN):
                     progress.now(f"{size}: {row.name}")
                     column[row.name] = row.measure(office)

@@ -16,20 +16,20 @@ from attrs import define, field
 from click.testing import CliRunner
 
 from orchestrator.cli import common
+from orchestrator.cli.history import history
 from orchestrator.cli.journal import journal
 from orchestrator.cli.moments import parse_moment
-from orchestrator.run import journal as journal_places
-from orchestrator.run.journal import Journal
-from orchestrator.subjects.history.command import history
-from orchestrator.subjects.history.file import (
+from orchestrator.node.history import (
     FULL_BYTES,
     NodeHistoryError,
     append_history,
     append_history_on_node,
     read_history_on_node,
 )
+from orchestrator.run import journal as journal_places
+from orchestrator.run.journal import Journal
 from orchestrator.transport import CommandExited, CommandNotSent, TransportFailure
-from states.subjects.history.records import Deed, DeedKind
+from states.history.records import Deed, DeedKind
 from tests.states.incidents_support import ALONE, LOST, MOVED, STOPPED, WELL, watch
 from tests.support.stack_cluster import ONE, OTHER, loaded
 

@@ -5,10 +5,10 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from orchestrator.config import load
-from orchestrator.config.share_addresses import dns_lines, share_address_lines
-from orchestrator.drbd.adopt.run_surveys import ConfigToApply
 from orchestrator.run.progress_listener import RunOutcome
-from orchestrator.subjects.up_down import command
+from orchestrator.subjects.adoption.run_surveys import ConfigToApply
+from orchestrator.subjects.shares.addresses import dns_lines, share_address_lines
+from orchestrator.subjects.up_down import command as up_down
 from states.model.goal import GoalReached, Step
 from states.model.step_kinds import Action
 from states.subjects.installation.steps import RUN_SUPERVISOR
@@ -81,7 +81,7 @@ def test_a_repair_does_not_end_with_the_instructions_for_a_new_pair(tmp_path, mo
         return RunOutcome(GoalReached(), facts_of(config), 1)
 
     monkeypatch.setattr("orchestrator.subjects.up_down.up.run_to_goal", run_to_goal)
-    monkeypatch.setattr(command, "read_config_to_apply", lambda _: ConfigToApply(config))
+    monkeypatch.setattr(up_down, "read_config_to_apply", lambda _: ConfigToApply(config))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    said = CliRunner().invoke(command.up, obj={"log": None}, catch_exceptions=False).stdout
+    said = CliRunner().invoke(up_down.up, obj={"log": None}, catch_exceptions=False).stdout
     assert ("Files are served" in said, "in your DNS" in said) == (True, is_told)

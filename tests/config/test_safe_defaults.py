@@ -7,7 +7,7 @@ import pytest
 
 from orchestrator.config.digest import config_digest
 from orchestrator.config.load import parse_config_leniently
-from orchestrator.drbd.adopt.in_force import are_defaults_known_in_force, record_defaults_in_force
+from orchestrator.subjects.adoption.in_force import are_defaults_known_in_force, record_defaults_in_force
 from orchestrator.subjects.installation.settings import config_as_toml
 from tests.support.manual import manual_text
 from tests.support.stack_cluster import FENCE, ONE, OTHER, SERVICE, loaded

@@ -5,12 +5,12 @@ from __future__ import annotations
 import anyio
 import pytest
 
-from orchestrator.config.share_access import Right, access_of_user, overlap_warnings
-from orchestrator.config.validate_shares import share_warnings
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.exports.files import render_exports
 from orchestrator.subjects.samba.files import render_samba_conf
+from orchestrator.subjects.shares.access import Right, access_of_user, overlap_warnings
 from orchestrator.subjects.shares.new_overlaps import refuse_new_overlap
+from orchestrator.subjects.shares.validate import share_warnings
 from orchestrator.transport import CommandExited
 from tests.support.stack_cluster import loaded
 from tests.users.pair_support import CLUSTER

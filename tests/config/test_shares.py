@@ -10,10 +10,10 @@ from orchestrator.config.digest import config_digest
 from orchestrator.config.errors import ConfigMistakesError
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.mount_options import mount_options
-from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS
 from orchestrator.subjects.installation.settings import config_as_toml
 from orchestrator.subjects.samba.files import render_samba_conf
 from orchestrator.subjects.shares.findings import newer_default_findings
+from orchestrator.subjects.shares.section import NEW_PAIR_SAMBA_KEYS
 from tests.support.stack_cluster import FENCED, SERVICE, loaded
 
 PAIR = SERVICE[: SERVICE.index("[service.files]")] + '[service.files]\nresource = "r0"\nmount = "/srv/files"\n'

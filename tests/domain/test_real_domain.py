@@ -14,7 +14,6 @@ from click.testing import CliRunner
 from fixtures.domain_controller import PASSWORD, REALM, WORKGROUP, DomainController, smbclient_with_ticket
 from fixtures.lab.containers import NAMES
 from fixtures.lab.layout import GFS2_PACKAGES
-from orchestrator.config.share import SHARES_GID, SHARES_GROUP
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.remote_command import RUN_STDIN_SCRIPT
 from orchestrator.subjects.domain import command
@@ -22,6 +21,7 @@ from orchestrator.subjects.domain.membership import JoinRequest, domain_findings
 from orchestrator.subjects.domain.node_calls import DomainNodes
 from orchestrator.subjects.domain.settings import start_domain_argv
 from orchestrator.subjects.samba.files import render_samba_conf
+from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP
 from orchestrator.subjects.users.settings import SCRIPTS, identity_arguments
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.domain.domain_support import SERVICE, SHARE, TEAM

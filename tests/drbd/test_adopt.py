@@ -13,23 +13,23 @@ from fixtures.situations import pair
 from orchestrator.cli.discover import _no_resource_message
 from orchestrator.cli.init import _count_primaries
 from orchestrator.config import load
-from orchestrator.drbd.adopt.fill_config_from_nodes import complete_config_from_surveys, peer_hosts_of
-from orchestrator.drbd.adopt.generate_config import (
-    SshDestination,
-    config_from_surveys,
-    node_names_from_surveys,
-    render_minimal_toml,
-    suggested_service_toml,
-)
-from orchestrator.drbd.adopt.node_survey import SCRIPT as SURVEY
-from orchestrator.drbd.adopt.node_survey import NodeSurvey, parse_node_survey
-from orchestrator.drbd.adopt.run_surveys import SurveyResults
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.look import replication_port_state
 from orchestrator.errors import ConfigError
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.subjects.adoption.fill_config_from_nodes import complete_config_from_surveys, peer_hosts_of
+from orchestrator.subjects.adoption.generate_config import (
+    SshDestination,
+    config_from_surveys,
+    node_names_from_surveys,
+    render_minimal_toml,
+    suggested_service_toml,
+)
+from orchestrator.subjects.adoption.node_survey import SCRIPT as SURVEY
+from orchestrator.subjects.adoption.node_survey import NodeSurvey, parse_node_survey
+from orchestrator.subjects.adoption.run_surveys import SurveyResults
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import ConnectionState, Layer, Role

@@ -9,11 +9,11 @@ import pytest
 from attrs import evolve
 
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection, load
-from orchestrator.drbd.adopt.generate_config import render_minimal_toml
-from orchestrator.drbd.adopt.node_survey import NodeSurvey
-from orchestrator.drbd.adopt.suggest_file_server import describe_file_server
 from orchestrator.errors import ConfigError
 from orchestrator.layers.node_file import COROSYNC_CONF, why_own_file_does_not_fit
+from orchestrator.subjects.adoption.generate_config import render_minimal_toml
+from orchestrator.subjects.adoption.node_survey import NodeSurvey
+from orchestrator.subjects.adoption.suggest_file_server import describe_file_server
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 
@@ -130,7 +130,7 @@ def test_what_is_left_out_is_named(changes, why):
 
 
 def test_no_password_leaves_the_node():
-    script = f"{read_scripts('drbd/adopt/survey_file_server.sh')}\nwithout_secrets"
+    script = f"{read_scripts('subjects/adoption/survey_file_server.sh')}\nwithout_secrets"
     line = 'device bmc fence_x ip=192.0.2.21 passwd="two hidden words" community=hidden # hidden\n'
     said = subprocess.run(["sh", "-c", script], input=line, capture_output=True, text=True, check=True).stdout
     assert said.split() == ["device", "bmc", "fence_x", "ip=192.0.2.21", "passwd=", "community="]

@@ -11,11 +11,11 @@ import pytest
 from fixtures.looks import parse_node_facts
 from orchestrator.cli.status import status_to_json
 from orchestrator.config import load
-from orchestrator.drbd.adopt.generate_config import SshDestination, config_from_surveys, render_minimal_toml
-from orchestrator.drbd.adopt.node_survey import NodeSurvey
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.look import ExpectedResource
 from orchestrator.render import print_status_and_next_step
+from orchestrator.subjects.adoption.generate_config import SshDestination, config_from_surveys, render_minimal_toml
+from orchestrator.subjects.adoption.node_survey import NodeSurvey
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused
 from states.model.state_enums import Direction, Node

@@ -4,7 +4,7 @@ import anyio
 import pytest
 
 from fixtures.sim.clock import on_virtual_clock
-from orchestrator.drbd.adopt import run_surveys
+from orchestrator.subjects.adoption import run_surveys
 from orchestrator.transport import CommandExited
 
 

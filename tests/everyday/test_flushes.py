@@ -14,10 +14,10 @@ import anyio
 import pytest
 
 from orchestrator.config import load
-from orchestrator.config.share import SHARES_GID
 from orchestrator.subjects.contents.on_node import rename
 from orchestrator.subjects.ransomware.undo import Undo
 from orchestrator.subjects.shares import layers as shares
+from orchestrator.subjects.shares.section import SHARES_GID
 from orchestrator.subjects.shares.top_folders import tend_top_folders
 from orchestrator.subjects.shares.top_on_node import WINDOWS_ACL
 from orchestrator.subjects.versions import on_node, places

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from fixtures.lab.containers import NAMES, SHARED
-from orchestrator.config.service import ServiceSection
 from orchestrator.subjects.clients.before_move import (
     MOST_LINES,
     OpenFile,
@@ -15,6 +14,7 @@ from orchestrator.subjects.clients.before_move import (
     parse_open_files,
 )
 from orchestrator.subjects.clients.look import NFS, SMB
+from orchestrator.subjects.service.section import ServiceSection
 from orchestrator.text.sanitize import sanitize_text
 from tests.support.containers import started
 

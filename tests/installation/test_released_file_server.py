@@ -16,22 +16,22 @@ from fixtures.sim.layers.stage import play, stack_config
 from orchestrator.config import load
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
-from orchestrator.drbd.adopt.in_force import NodeInForce, NodesInForce
-from orchestrator.drbd.adopt.settle_defaults import settle_defaults
 from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.layers.profiles import FILE_SERVERS, SERVICE_PROFILE, layer_step_argv
+from orchestrator.node.history import parse_history
 from orchestrator.node.records import format_drill_record, format_service_record, parse_node_records
 from orchestrator.run.journal import Journal
+from orchestrator.subjects.adoption.in_force import NodeInForce, NodesInForce
+from orchestrator.subjects.adoption.settle_defaults import settle_defaults
 from orchestrator.subjects.exports.files import SERVER
-from orchestrator.subjects.history.file import parse_history
 from orchestrator.subjects.rehearsal.record import parse_record
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.node_parts import PLACES
 from orchestrator.web.history_json import history_to_json
+from states.history.incidents import history_from_records
 from states.model.facts import ClusterFacts
 from states.model.goal import Step
 from states.model.step_kinds import Action
-from states.subjects.history.incidents import history_from_records
 from tests.installation.released_file_server_support import (
     NODES,
     STORED,

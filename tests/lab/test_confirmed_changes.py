@@ -15,8 +15,8 @@ from fixtures.lab.layout import GFS2_PACKAGES
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.sim.layers.stage import stack_config
 from orchestrator.config.mount_options import mount_options
-from orchestrator.config.share import ShareSection
 from orchestrator.subjects.gfs2.write_cache import SCRIPT as WRITE_CACHE_SCRIPT
+from orchestrator.subjects.shares.section import ShareSection
 from tests.lab.cluster import N1, booted
 from tests.lab.flusher_support import LabNode, install_flusher, wait_until_fast
 from tests.layers.shares.samba_support import Samba

@@ -11,9 +11,9 @@ import pytest
 
 from fixtures.lab import LabSpec
 from fixtures.lab.system import wait_until
-from orchestrator.config.share import ShareSection
 from orchestrator.subjects.flusher.files import UNIT
 from orchestrator.subjects.flusher.on_node import settings
+from orchestrator.subjects.shares.section import ShareSection
 from tests.lab.cluster import DISK, booted
 from tests.lab.flusher_support import LabNode, install_flusher, mounted_sync, wait_until_fast
 from tests.layers.shares.samba_support import Samba

@@ -9,11 +9,12 @@ import pytest
 from attrs import evolve
 
 from fixtures.looks import parse_node_facts
-from orchestrator.drbd.adopt.node_survey import parse_node_survey
 from orchestrator.layers.profiles import MODERN_PROFILE, expected_stack
-from orchestrator.node import boot_facts_parser, look
+from orchestrator.node import boot_facts_parser as boot_probe
+from orchestrator.node import look
 from orchestrator.node.boot_facts_parser import parse_boot_facts
 from orchestrator.node.client_access import ClientEndpoint, client_endpoints, mounts_served_by_samba
+from orchestrator.subjects.adoption.node_survey import parse_node_survey
 from orchestrator.subjects.rhcs.files import rhcs_required_programs as programs_of_rhel_6
 from states.health.boot_facts import BackingDiskSeenByLvm, BootFacts
 from states.health.boot_order import boot_order_findings
@@ -31,7 +32,7 @@ from states.model.distributions import (
 from states.model.goal import Refused
 from states.model.state_enums import Layer
 from states.planning.plan import build_plan
-from tests import os_releases
+from tests import os_releases as known
 from tests.support.captures import CAPTURES
 from tests.support.stack_cluster import CTDB, OLD_STACK, ONE, SERVICE, facts_of, goal_of, loaded, with_layer
 
@@ -43,18 +44,18 @@ def here(text: str) -> Distribution:
 
 
 @pytest.mark.parametrize(("text", "command"), [
-    (os_releases.DEBIAN_12,  "apt install dlm-controld drbd-utils nfs-kernel-server samba samba-vfs-modules"),
-    (os_releases.UBUNTU,     (
+    (known.DEBIAN_12,  "apt install dlm-controld drbd-utils nfs-kernel-server samba samba-vfs-modules"),
+    (known.UBUNTU,     (
 "apt install dlm-controld drbd-utils linux-modules-extra-$(uname -r) nfs-kernel-server samba "
 "samba-vfs-modules"
 )),
-    (os_releases.RHEL_9,     "dnf install dlm drbd9x-utils kmod-drbd9x nfs-utils samba"),
-    (os_releases.ROCKY_9,    "dnf install dlm drbd9x-utils kmod-drbd9x nfs-utils samba"),
-    (os_releases.ALMA_8,     "dnf install dlm drbd90-utils kmod-drbd90 nfs-utils samba"),
-    (os_releases.CENTOS_7,   "yum install dlm drbd90-utils kmod-drbd90 nfs-utils samba"),
-    (os_releases.FEDORA,     "dnf install dlm drbd-utils nfs-utils samba"),
-    (os_releases.SLES_15,    "zypper install drbd-kmp-default drbd-utils libdlm nfs-kernel-server samba"),
-    (os_releases.TUMBLEWEED, "zypper install drbd-kmp-default drbd-utils libdlm nfs-kernel-server samba"),
+    (known.RHEL_9,     "dnf install dlm drbd9x-utils kmod-drbd9x nfs-utils samba"),
+    (known.ROCKY_9,    "dnf install dlm drbd9x-utils kmod-drbd9x nfs-utils samba"),
+    (known.ALMA_8,     "dnf install dlm drbd90-utils kmod-drbd90 nfs-utils samba"),
+    (known.CENTOS_7,   "yum install dlm drbd90-utils kmod-drbd90 nfs-utils samba"),
+    (known.FEDORA,     "dnf install dlm drbd-utils nfs-utils samba"),
+    (known.SLES_15,    "zypper install drbd-kmp-default drbd-utils libdlm nfs-kernel-server samba"),
+    (known.TUMBLEWEED, "zypper install drbd-kmp-default drbd-utils libdlm nfs-kernel-server samba"),
 ])  # fmt: skip
 def test_each_distribution_installs_in_its_own_words(text: str, command: str) -> None:
     assert (
@@ -66,7 +67,7 @@ def test_each_distribution_installs_in_its_own_words(text: str, command: str) ->
 def test_no_row_is_without_a_name() -> None:
     assert all(name for program, row in PACKAGES.items() for name in row if program not in ("drbd.ko", "wsdd2"))
     assert all(name for row in UNITS.values() for name in row)
-    assert parse_os_release(os_releases.ALPINE) is parse_os_release("") is None
+    assert parse_os_release(known.ALPINE) is parse_os_release("") is None
 
 
 def test_every_program_of_a_stack_has_a_package(tmp_path: Path) -> None:
@@ -76,11 +77,11 @@ def test_every_program_of_a_stack_has_a_package(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("text", "typed", "unit"), [
-    (os_releases.RHEL_9,    "smbd",              "smb"),
-    (os_releases.SLES_15,   "nmbd",              "nmb"),
-    (os_releases.RHEL_9,    "nfs-kernel-server", "nfs-server"),
-    (os_releases.DEBIAN_12, "smb",               "smb"),
-    (os_releases.RHEL_9,    "postgresql",        "postgresql"),
+    (known.RHEL_9,    "smbd",              "smb"),
+    (known.SLES_15,   "nmbd",              "nmb"),
+    (known.RHEL_9,    "nfs-kernel-server", "nfs-server"),
+    (known.DEBIAN_12, "smb",               "smb"),
+    (known.RHEL_9,    "postgresql",        "postgresql"),
 ])  # fmt: skip
 def test_a_unit_has_one_name_here(text: str, typed: str, unit: str) -> None:
     assert here(text).local_unit_name(typed) == unit
@@ -109,7 +110,7 @@ MISSING = "==packages\nmissing dlm_controld\nmissing fence_ipmilan\n"
 
 def test_up_and_check_give_the_command_for_what_is_missing(tmp_path: Path) -> None:
     config = loaded(tmp_path, CTDB)
-    node = looked(config, os_releases.RHEL_9, MISSING)
+    node = looked(config, known.RHEL_9, MISSING)
     assert node.layer("packages").detail == "not installed: dlm, fence-agents-all with fence_ipmilan"
     seen = with_layer(facts_of(config, Layer.DOWN), "packages", Layer.FAILED, node.layer("packages").detail, (ONE,))
     seen = seen.with_node(evolve(seen.node(ONE), to_install=node.to_install))
@@ -122,7 +123,7 @@ def test_up_and_check_give_the_command_for_what_is_missing(tmp_path: Path) -> No
 
 
 def test_an_unknown_distribution_gets_the_names_of_debian(tmp_path: Path) -> None:
-    node = looked(loaded(tmp_path, CTDB), os_releases.ALPINE, MISSING)
+    node = looked(loaded(tmp_path, CTDB), known.ALPINE, MISSING)
     assert (
         node.layer("packages").detail == "not installed: dlm-controld, fence-agents with fence_ipmilan (Debian's names)"
     )
@@ -142,7 +143,7 @@ def test_an_unknown_distribution_gets_the_names_of_debian(tmp_path: Path) -> Non
 )
 def test_a_unit_that_is_called_otherwise_here(tmp_path: Path, called: str, words: str, command: str) -> None:
     units = "LoadState=not-found\nActiveState=inactive\n\nLoadState=loaded\nActiveState=inactive\n"
-    node = looked(loaded(tmp_path, SERVICE), os_releases.RHEL_9, f"==service files\ninterface eth0\n{units}{called}\n")
+    node = looked(loaded(tmp_path, SERVICE), known.RHEL_9, f"==service files\ninterface eth0\n{units}{called}\n")
     assert node.layer("packages files").state is Layer.FAILED
     assert node.layer("packages files").detail == words
     assert node.to_install == command
@@ -150,7 +151,7 @@ def test_a_unit_that_is_called_otherwise_here(tmp_path: Path, called: str, words
 
 def test_init_proposes_the_units_of_that_distribution(tmp_path: Path) -> None:
     text = (CAPTURES / f"survey/{ONE}.txt").read_text()
-    survey = parse_node_survey("fs1", text.replace("\n==proc-drbd", f"\n==os\n{os_releases.RHEL_9}\n==proc-drbd", 1))
+    survey = parse_node_survey("fs1", text.replace("\n==proc-drbd", f"\n==os\n{known.RHEL_9}\n==proc-drbd", 1))
     assert survey is not None
     assert survey.here.local_unit_name("smbd") == "smb"
 
@@ -216,7 +217,7 @@ def test_the_look_at_selinux(tmp_path: Path) -> None:
     }.items():
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / path).write_text(text)
-    script = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts, boot_facts_parser.SCRIPT))
+    script = "\n".join((look.SCRIPT, *MODERN_PROFILE.look_scripts, boot_probe.SCRIPT))
     for path in ("/sys/", "/proc/", "/run/"):
         script = script.replace(path, f"{tmp_path}{path}")
     label = 'stat() { [ "$2" = "label %C %n" ] && echo "label system_u:object_r:var_t:s0 $3"; }'

@@ -6,10 +6,10 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.layers.stage import stack_config
-from orchestrator.config.export import ExportSection
 from orchestrator.config.mount_options import needs_write_through
-from orchestrator.config.share import ShareSection
+from orchestrator.subjects.exports.section import ExportSection
 from orchestrator.subjects.gfs2.write_cache import SCRIPT
+from orchestrator.subjects.shares.section import ShareSection
 
 SYSFS = """
 mkdir -p dm-1/slaves drbd0/slaves md0/slaves sda/sda2 sda/device/scsi_disk/0:0:0:0 sda/queue vdb/queue nvme0n1/queue sdc/queue sdd/queue

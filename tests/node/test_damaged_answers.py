@@ -15,7 +15,6 @@ from hypothesis import strategies as st
 from fixtures.looks import parse_node_facts
 from orchestrator.config import load
 from orchestrator.drbd import connection_log, events2, lost_bitmap, proc_drbd
-from orchestrator.drbd.adopt.node_survey import parse_node_survey
 from orchestrator.drbd.backing_disk import parse_backing_disk_facts
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.definitions.connection_settings import parse_no_quorum_policy, parse_running_net_settings
@@ -26,6 +25,7 @@ from orchestrator.node.boot_facts_parser import parse_boot_facts
 from orchestrator.node.follow import classify_log_lines
 from orchestrator.node.lease import describe_other_run
 from orchestrator.node.script_runner import parse_node_reply
+from orchestrator.subjects.adoption.node_survey import parse_node_survey
 from orchestrator.subjects.firewall.parse import firewall_state_of_ports
 from orchestrator.subjects.splitbrain import dump_md, lvm_metadata
 from orchestrator.subjects.splitbrain.manifest import Manifest
@@ -35,7 +35,7 @@ from orchestrator.subjects.splitbrain.node_disk import (
     parse_linear_table,
     parse_mount_list,
 )
-from orchestrator.subjects.verify import look
+from orchestrator.subjects.verify import look as online_verify
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited
 from states.model.consent import RecoveryRecord
@@ -102,8 +102,8 @@ CASES = {
     "kernel log, lines": Case(lines(classify_log_lines.classify_log_line), LOGS),
     "verify": Case(
         lambda text: (
-            look.parse_verify_result(text, "r0", 1),
-            look.kib_left_to_verify(text, 1, 4000),
+            online_verify.parse_verify_result(text, "r0", 1),
+            online_verify.kib_left_to_verify(text, 1, 4000),
         ),
         (*LOGS, *PROC, *EVENTS),
     ),

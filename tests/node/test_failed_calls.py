@@ -3,10 +3,10 @@
 import anyio
 import pytest
 
-from orchestrator.config.backup import BackupSection
 from orchestrator.errors import StepFailedError
 from orchestrator.node_call import NodeShell
 from orchestrator.subjects.backup.nodes import BackupNodes
+from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.users.node_calls import require_success
 from orchestrator.transport import CommandExited, CommandNotSent, OutcomeUnknown, TransportFailure
 

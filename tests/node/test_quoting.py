@@ -13,7 +13,7 @@ import pytest
 from orchestrator.config import load
 from orchestrator.errors import ConfigError
 from orchestrator.layers.layer_driver_types import StepContext
-from orchestrator.node import steps
+from orchestrator.node import steps as node_steps
 from orchestrator.node.script_runner import NodeScriptRunner
 from states.planning.plan import build_plan
 from tests.support.stack_cluster import CTDB, OLD_STACK, SERVICE, blank, goal_of
@@ -51,7 +51,7 @@ def sent(path: Path) -> Iterator[str]:
     facts = blank(config)
     for item in build_plan(goal_of(config), facts).items:
         if item.step is not None:
-            yield steps.step_shell_command(item.step, StepContext(config, facts, ""), "op")
+            yield node_steps.step_shell_command(item.step, StepContext(config, facts, ""), "op")
 
 
 @pytest.mark.parametrize(

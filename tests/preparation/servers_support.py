@@ -1,6 +1,6 @@
 """Two blank servers, as they describe themselves to `init`."""
 
-from orchestrator.drbd.adopt.generate_config import SshDestination
+from orchestrator.subjects.adoption.generate_config import SshDestination
 from orchestrator.subjects.preparation.hardware import parse_hardware
 from orchestrator.text.output_sections import OutputSections
 

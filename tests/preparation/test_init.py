@@ -12,9 +12,9 @@ from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_safeguards
 from orchestrator.cli.init_safeguards import safeguard_lines
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.config.stack_sections import lvm_size_in_bytes
-from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.errors import ConfigError, UserDeclinedError
 from orchestrator.probes.left_out import left_out_problems
+from orchestrator.subjects.adoption.generate_config import SshDestination
 from orchestrator.subjects.preparation.hardware import parse_hardware
 from orchestrator.subjects.preparation.look import needed_programs
 from orchestrator.subjects.preparation.new_config import remarks_on, render_new_pair

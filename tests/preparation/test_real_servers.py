@@ -6,8 +6,8 @@ import anyio
 import pytest
 
 from orchestrator.cli import discover
-from orchestrator.drbd.adopt.generate_config import SshDestination
 from orchestrator.errors import ConfigError
+from orchestrator.subjects.adoption.generate_config import SshDestination
 from orchestrator.subjects.preparation.hardware import parse_hardware
 from orchestrator.subjects.preparation.look import SCRIPT
 from orchestrator.subjects.preparation.new_config import remarks_on, render_new_pair

@@ -5,9 +5,9 @@ import tomllib
 import pytest
 from attrs import evolve
 
-from orchestrator.drbd.adopt.in_force import NodeInForce, NodesInForce
-from orchestrator.drbd.adopt.settle_defaults import settle_defaults, with_connection_defaults
 from orchestrator.drbd.files import render_resource_file
+from orchestrator.subjects.adoption.in_force import NodeInForce, NodesInForce
+from orchestrator.subjects.adoption.settle_defaults import settle_defaults, with_connection_defaults
 from orchestrator.subjects.preparation.new_config import render_new_pair
 from orchestrator.subjects.samba.files import render_samba_conf
 from orchestrator.subjects.shares.strangers import NodeSamba, closing_lines

@@ -33,7 +33,7 @@ from orchestrator.subjects.splitbrain.archives_command import extract, show
 from orchestrator.subjects.splitbrain.assess import assessment_as_json as assessment_document
 from orchestrator.subjects.splitbrain.file_changes import FileChange, FileChangeKind, FileReport
 from orchestrator.subjects.splitbrain.file_tree import FileEntry
-from orchestrator.subjects.up_down import move_command
+from orchestrator.subjects.up_down import move_command as move
 from orchestrator.subjects.up_down.command import print_run_outcome
 from orchestrator.subjects.verify.command import verify_result_to_json as verify_document
 from orchestrator.subjects.verify.look import VerifyLogResult
@@ -41,13 +41,13 @@ from orchestrator.subjects.verify.run import VerifyOutcome
 from orchestrator.supervisor.listeners.alerts import AlertMessage
 from orchestrator.web.history_json import history_to_json
 from states.health.problem_kinds import SPLIT_BRAIN
+from states.history.incidents import history_from_records
 from states.model.facts import ClusterFacts, LayerFact, PendingFenceFact
 from states.model.goal import GoalReached
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.state_enums import Layer
 from states.planning.plan import build_plan
 from states.planning.repair.plan import SupervisorDecision
-from states.subjects.history.incidents import history_from_records
 from states.subjects.splitbrain.assessment import assess_split_brain
 from states.subjects.verify.rules import VerifyResult
 from states.watch.alert_schedule import Alert, AlertPhase
@@ -130,11 +130,11 @@ def _moved(config: Config) -> Any:
         return facts_of(config), OpenFiles()
 
     with (
-        mock.patch.object(move_command, "_look_before_move", look),
-        mock.patch.object(move_command, "move_service", return_value=(GoalReached(), facts_of(config), 0)),
-        mock.patch.object(move_command, "warn_of_differences", return_value=[]),
+        mock.patch.object(move, "_look_before_move", look),
+        mock.patch.object(move, "move_service", return_value=(GoalReached(), facts_of(config), 0)),
+        mock.patch.object(move, "warn_of_differences", return_value=[]),
     ):
-        return json.loads(_typed(move_command.move, "files", "--json", config=config.path, log=None))
+        return json.loads(_typed(move.move, "files", "--json", config=config.path, log=None))
 
 
 def _assessed(name: str) -> dict[str, Any]:

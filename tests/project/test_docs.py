@@ -15,11 +15,13 @@ from attrs import NOTHING, fields, frozen
 
 from orchestrator import __version__, config
 from orchestrator.cli import COMMANDS, cli
-from orchestrator.config import service, stack_sections, supervise
-from orchestrator.config.domain import DomainSection
-from orchestrator.config.export import ExportSection
+from orchestrator.config import stack_sections as stack_config
+from orchestrator.config import supervise as supervise_config
 from orchestrator.config.section_introspection import describe_section, section_classes_by_heading
-from orchestrator.config.share import ShareSection
+from orchestrator.subjects.domain.section import DomainSection
+from orchestrator.subjects.exports.section import ExportSection
+from orchestrator.subjects.service import section as service_config
+from orchestrator.subjects.shares.section import ShareSection
 from orchestrator.text.node_parts import NODE_PARTS
 from orchestrator.text.write_toml import toml_value
 from states.diagnosis.stuck_refusals import WAY_OUT
@@ -41,19 +43,19 @@ SECTIONS = {
     config.ResourceSection: "[resource.NAME]",
     config.ResyncSection: "[resource.NAME.resync]",
     config.VolumeSection: "[resource.NAME.volume.N]",
-    supervise.SuperviseSection: "[supervise]",
-    supervise.AlertsSection: "[supervise.alerts]",
-    stack_sections.FenceSection: "[node.NAME.fence]",
-    stack_sections.CorosyncSection: "[corosync]",
-    supervise.NamesSection: "[supervise.names]",
-    supervise.PageSection: "[supervise.page]",
-    stack_sections.FilesystemSection: "[filesystem.NAME]",
+    supervise_config.SuperviseSection: "[supervise]",
+    supervise_config.AlertsSection: "[supervise.alerts]",
+    stack_config.FenceSection: "[node.NAME.fence]",
+    stack_config.CorosyncSection: "[corosync]",
+    supervise_config.NamesSection: "[supervise.names]",
+    supervise_config.PageSection: "[supervise.page]",
+    stack_config.FilesystemSection: "[filesystem.NAME]",
     ShareSection: "[share.NAME]",
-    stack_sections.SambaSection: "[samba]",
+    stack_config.SambaSection: "[samba]",
     DomainSection: "[domain]",
     ExportSection: "[export.NAME]",
-    stack_sections.NfsSection: "[nfs]",
-    service.ServiceSection: "[service.NAME]",
+    stack_config.NfsSection: "[nfs]",
+    service_config.ServiceSection: "[service.NAME]",
 }
 SOURCES = [path for room in ("states", "orchestrator", "fixtures/lab") for path in sorted((ROOT / room).rglob("*.py"))]
 LIST_OF_KEYS = re.compile(r"(^<!-- keys: .*? -->\n)(.*)", re.MULTILINE | re.DOTALL)

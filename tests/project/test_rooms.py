@@ -35,7 +35,7 @@ ROOMS = {
     "orchestrator.drbd": "DRBD: looks, files and steps",
     "orchestrator.node": "round trips to one node, its lease and its records",
     "orchestrator.node.follow": "streams that report a node's changes",
-    "orchestrator.drbd.adopt": "what nodes say of a cluster that exists already",
+    "orchestrator.subjects.adoption": "what nodes say of a cluster that exists already",
     "orchestrator.run": "one run towards one goal",
     "orchestrator.render": "what people see",
     "orchestrator.supervisor.observe": "what nodes say, as one picture",
@@ -142,7 +142,7 @@ BUILD_COMMANDS = {
     "orchestrator.node.follow.node_follower",
     "orchestrator.supervisor.service_checker",
     # they make a command now, and send it later or several times
-    "orchestrator.subjects.history.file",
+    "orchestrator.node.history",
     "orchestrator.subjects.splitbrain.node_commands_for_saving",
     "orchestrator.supervisor.reboot_notes",
 }

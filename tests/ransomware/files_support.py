@@ -13,7 +13,7 @@ from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.samples import read_sample
 from orchestrator.subjects.ransomware.watch import ClientWatch, Reader
-from orchestrator.subjects.versions import places
+from orchestrator.subjects.versions import places as version_places
 from states.subjects.ransomware.incident import Client
 
 BOB = Client("bob", "10.0.0.7", "PC-BOB")
@@ -29,7 +29,7 @@ class Office:
     """`now`: the mount. What is done through its methods is reported to `watch`, as Samba would."""
 
     def __init__(self, folder, monkeypatch):
-        monkeypatch.setattr(places, "MOUNTS_DIR", folder / "versions")
+        monkeypatch.setattr(version_places, "MOUNTS_DIR", folder / "versions")
         use_records_in(folder, monkeypatch)
         self.now, self.versions, self.dice = folder / "mount", [], random.Random(1)
         self.now.mkdir()
@@ -41,7 +41,7 @@ class Office:
 
     @property
     def old(self):
-        return places.version_folder("files", self.versions[-1])
+        return version_places.version_folder("files", self.versions[-1])
 
     def fill(self, count=120, kinds=office_files.KINDS):
         """Returns the names."""

@@ -10,7 +10,6 @@ from unittest.mock import Mock
 import pytest
 from attrs import evolve
 
-from orchestrator.config.versions import VersionsSection
 from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.ransomware import enforcer, protection, records, version_check
 from orchestrator.subjects.ransomware.compare import damage_up_to_alarm
@@ -20,6 +19,7 @@ from orchestrator.subjects.ransomware.version_check import VersionCheck
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.background import BackgroundWork
 from orchestrator.subjects.versions.places import version_folder
+from orchestrator.subjects.versions.section import VersionsSection
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 from orchestrator.text.durations import format_utc
 from states.model.problem import Severity

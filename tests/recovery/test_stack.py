@@ -16,8 +16,8 @@ from fixtures.sim.runs import Operator
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.world import World
 from orchestrator.config import ResourceSection
-from orchestrator.config.share import ShareSection
 from orchestrator.config.stack_sections import FilesystemSection
+from orchestrator.subjects.shares.section import ShareSection
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer
 from tests.recovery.simulated import Scene

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import zlib
 
+from orchestrator.node import history as history_file
+from orchestrator.node.history import append_history, history_paths, read_history, write_sign_of_life
 from orchestrator.run.journal import journal_files
-from orchestrator.subjects.history import file as history_file
-from orchestrator.subjects.history.file import append_history, history_paths, read_history, write_sign_of_life
 from orchestrator.supervisor.listeners.recent_history import KEPT_SECONDS, MAX_RECORDS, RecentHistory
-from states.subjects.history.records import Deed, DeedKind, SignOfLife
+from states.history.records import Deed, DeedKind, SignOfLife
 
 
 def deed(at):

@@ -8,10 +8,10 @@ from fixtures.sim.layers.stack import SimStack
 from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.transport import SimTransport
 from fixtures.situations import ONE, OTHER
-from orchestrator.config.server_room import SmartSection
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.subjects.ups.section import SmartSection
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
 from states.health.unserved import facts_with_probed_outages
 from states.model.facts import NodeFacts

@@ -8,8 +8,8 @@ import anyio
 import pytest
 
 from fixtures.lab.system import wait_until
-from orchestrator.config.server_room import UpsAddress, UpsSection
 from orchestrator.subjects.ups import nut
+from orchestrator.subjects.ups.section import UpsAddress, UpsSection
 from states.subjects.ups.facts import Power, UpsReading
 from tests.support.containers import started
 
@@ -23,7 +23,7 @@ printf '[boss]\npassword = secret\nactions = fsd\nupsmon primary\n' >upsd.users
 CLIENT = """
 import anyio, attrs, json, sys
 from orchestrator.subjects.ups.nut import read_ups
-from orchestrator.config.server_room import UpsSection
+from orchestrator.subjects.ups.section import UpsSection
 for name in sys.stdin:
     print(json.dumps(attrs.astuple(anyio.run(read_ups, UpsSection(name.strip()).address))), flush=True)
 """

@@ -11,10 +11,10 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import service_config
 from fixtures.situations import HERE, load
-from orchestrator.config.server_room import UpsSection
 from orchestrator.errors import LeaseHeldError
 from orchestrator.probes.probe import Question
 from orchestrator.subjects.ups import nut, probe, stop
+from orchestrator.subjects.ups.section import UpsSection
 from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem

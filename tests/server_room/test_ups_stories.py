@@ -13,10 +13,10 @@ from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.on_nodes.stack import on_nodes_config
 from fixtures.sim.supervising import NAME, Watchman
 from fixtures.sim.transport import SimTransport
-from orchestrator.config.server_room import UpsSection
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from orchestrator.subjects.ups import probe, stop
+from orchestrator.subjects.ups.section import UpsSection
 from orchestrator.supervisor.daemon import create_routine_listeners
 from states.subjects.ups.facts import UpsReading
 from tests.support import on_nodes_stories

@@ -10,8 +10,8 @@ import anyio
 from fixtures.sim.clock import sleep
 from fixtures.sim.recording import Recording
 from fixtures.sim.supervising import Watchman
+from states.history.incident_words import describe_cause, summarize_incident
 from states.model.state_enums import Direction
-from states.subjects.history.incident_words import describe_cause, summarize_incident
 
 
 @asynccontextmanager

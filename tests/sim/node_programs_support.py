@@ -12,23 +12,22 @@ from unittest import mock
 from attrs import evolve
 
 from fixtures.sim.layers.stage import NAMES
-from orchestrator.cli import common
-from orchestrator.config import validate_versions
-from orchestrator.config.backup import BackupSection
-from orchestrator.config.versions import VersionsSection
+from orchestrator.cli import common, history
 from orchestrator.errors import StepFailedError
 from orchestrator.node_call import NodeShell, call_node, output_of
 from orchestrator.subjects.backup import files_command as backup_files
 from orchestrator.subjects.backup import get_back, start
 from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups
+from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.flusher import samba_lines
-from orchestrator.subjects.history import command as history
 from orchestrator.subjects.ransomware import job as ransomware
 from orchestrator.subjects.samba import share_lines, vfs_modules
 from orchestrator.subjects.snapshots import view
 from orchestrator.subjects.versions import command as versions
 from orchestrator.subjects.versions import convert, failed_pool, pair, restore, take
+from orchestrator.subjects.versions import validate as validate_versions
 from orchestrator.subjects.versions.paths import PathInMount
+from orchestrator.subjects.versions.section import VersionsSection
 from states.subjects.backup.record import BackupRecord, GoodBackup
 from states.subjects.backup.restore import StoredBackup
 from states.subjects.ransomware.incident import Client, RansomwareIncident

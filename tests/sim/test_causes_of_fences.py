@@ -20,12 +20,12 @@ from orchestrator.probes.health import cluster_health
 from orchestrator.render import print_cluster_state
 from states.health.cluster_findings import collect_findings
 from states.health.take_over_readiness import lost_node_and_successor, take_over_to_promise
+from states.history.records import DeedKind
 from states.model.facts import PendingFenceFact
 from states.model.remedy import ManualTaskKind
 from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
 from states.planning.waiting_advice import FENCE_SECONDS
-from states.subjects.history.records import DeedKind
 from tests.sim.history_support import incidents, recording, words
 from tests.sim.service_support import served
 

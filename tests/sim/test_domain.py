@@ -5,9 +5,9 @@ from __future__ import annotations
 from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
-from orchestrator.config.domain import DomainSection
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
+from orchestrator.subjects.domain.section import DomainSection
 from orchestrator.subjects.domain.settings import membership_path
 from orchestrator.text.node_records import RECORD_PATHS
 from tests.sim.service_support import ONE, OTHER, on, served

@@ -6,11 +6,11 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import service_config
 from fixtures.sim.transport import SimTransport
-from orchestrator.config.export import ExportSection
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.subjects.exports.files import EXPORTS
 from orchestrator.subjects.exports.layers import remove_leftover_exports
+from orchestrator.subjects.exports.section import ExportSection
 from tests.sim.service_support import ONE, OTHER, on, served
 
 

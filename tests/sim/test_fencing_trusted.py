@@ -11,23 +11,23 @@ from fixtures.sim.layers.service.serving import service_config
 from fixtures.sim.runs import Life, MortalTransport
 from fixtures.sim.seeds import NAMES
 from orchestrator.cli import check
-from orchestrator.config.fence import FenceDeviceSection
 from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.node.history import read_history_on_node
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, fence_node
 from orchestrator.run.journal import read_records
 from orchestrator.subjects.fencing import command as fence
 from orchestrator.subjects.fencing.files import FENCE_FOLDER
-from orchestrator.subjects.history.file import read_history_on_node
+from orchestrator.subjects.fencing.section import FenceDeviceSection
 from orchestrator.supervisor.repair import STATE_CHANGED_EXIT_CODE, RepairStepReporter
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
+from states.history.records import deed_from_journal
 from states.model.goal import RunLedger, Step
 from states.model.problem import Severity
 from states.model.remedy import orchestrate_command
 from states.model.step_kinds import Action
 from states.subjects.fencing.steps import FENCE_PEER
-from states.subjects.history.records import deed_from_journal
 from tests.sim.service_supervised_support import supervised, until_answered
 from tests.sim.service_support import served
 

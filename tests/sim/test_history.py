@@ -16,24 +16,24 @@ from fixtures.sim.layers.service.serving import UNITS, service_config, with_fenc
 from fixtures.sim.layers.stage import WHERE, play
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
-from orchestrator.config.service import CheckSection
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.config.supervise import SuperviseSection
+from orchestrator.node.history import FOLDER, read_history
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command
-from orchestrator.subjects.history.file import FOLDER, read_history
-from orchestrator.subjects.history.standby import READ_SECONDS, StandbyHistory
+from orchestrator.subjects.service.section import CheckSection
 from orchestrator.supervisor.lead import LeadWaiter
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker
 from orchestrator.supervisor.observe.observer import CALM_SECONDS, CALM_SNAPSHOT_SECONDS, Observer
+from orchestrator.supervisor.standby_history import READ_SECONDS, StandbyHistory
 from orchestrator.supervisor.supervisor import Supervisor
+from states.history.incident_words import describe_cause, incident_events
+from states.history.incidents import IncidentKind, history_from_records
+from states.history.periods import start_of_open_outage
+from states.history.records import WRITES_WAITED, Condition, Served, SignOfLife
 from states.model.facts import LayerFact
 from states.model.state_enums import Direction, Layer
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS
-from states.subjects.history.incident_words import describe_cause, incident_events
-from states.subjects.history.incidents import IncidentKind, history_from_records
-from states.subjects.history.periods import start_of_open_outage
-from states.subjects.history.records import WRITES_WAITED, Condition, Served, SignOfLife
 from states.watch.alarm_timing import OUTAGE_SECONDS
 from states.watch.cluster_condition import condition_of, when_condition_began
 from tests.sim.history_support import incidents, recording, words
@@ -342,7 +342,7 @@ def test_a_standby_soon_shows_the_end_of_a_critical_alarm_that_only_the_leader_s
         history = StandbyHistory(world.config, remote.transport, world.now, mock.Mock(), ONE)
         stored = [Condition(world.now(), "leader", 1, Served.YES, alarms=("it is full",), severities=(severity,))]
         observer = Observer(remote, world.config.build_goal(Direction.UP), world.now, stands_by=True, host=ONE)
-        with mock.patch("orchestrator.subjects.history.standby.read_history_on_node", return_value=stored):
+        with mock.patch("orchestrator.supervisor.standby_history.read_history_on_node", return_value=stored):
             async with anyio.create_task_group() as group:
                 group.start_soon(observer.run, history.on_snapshot)
                 group.start_soon(history.run)

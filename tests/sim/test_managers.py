@@ -31,7 +31,7 @@ from states.model.facts import OtherManagerFact
 from states.model.state_enums import Recovery, Role
 from states.rules.invariants import RULES
 from states.rules.other_cluster_managers import find_resource_manager
-from states.subjects.splitbrain import table
+from states.subjects.splitbrain import table as split_brain_recovery
 
 
 def one_serves() -> Config:
@@ -149,9 +149,9 @@ def test_killed_at_a_sixth_of_all_points_pacemaker_has_it_back(first: int, tmp_p
 def test_if_it_is_not_paused_pacemaker_finds_failures(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The mutant of other-manager: the machine forgets to pause it, and the rule does not object."""
     monkeypatch.setattr(
-        table,
+        split_brain_recovery,
         "STAGES",
-        tuple(one for one in table.STAGES if one[0] is not Recovery.MANAGED),
+        tuple(one for one in split_brain_recovery.STAGES if one[0] is not Recovery.MANAGED),
     )
     ran = recovered("pacemaker-recovers", tmp_path)
     assert (ran.end.code, ran.end.rule, ran.harms) == (3, "other-manager", ()), "the rule alone stops it"

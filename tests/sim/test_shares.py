@@ -9,8 +9,8 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import WHERE, file_server_config
 from fixtures.sim.layers.stage import play, stack_config
 from orchestrator.config.service_move_goal import goal_for_service_move
-from orchestrator.config.share import ShareSection
 from orchestrator.layers.node_file import OUR_SHARES
+from orchestrator.subjects.shares.section import ShareSection
 from tests.sim.service_supervised_support import supervised, until_answered
 from tests.sim.service_support import ONE, OTHER, on, served
 

@@ -9,7 +9,7 @@ from fixtures.sim.layers.stack import SimStack
 from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.on_nodes.stack import on_nodes_config, play_on_nodes
 from fixtures.sim.seeds import NAMES
-from orchestrator.config.share import ShareSection
+from orchestrator.subjects.shares.section import ShareSection
 from tests.support.on_nodes_stories import until_whole
 
 ONE, OTHER = NAMES

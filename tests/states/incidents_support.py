@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import count
 
 from states.health.data_safety import CopiesState
-from states.subjects.history.records import Condition, Served, SignOfLife
+from states.history.records import Condition, Served, SignOfLife
 
 WELL = {"served": Served.YES, "nodes": ("a",)}
 MOVED = {"served": Served.YES, "nodes": ("b",)}

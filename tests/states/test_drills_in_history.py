@@ -2,9 +2,9 @@
 
 import pytest
 
-from states.subjects.history.incident_words import describe_cause
-from states.subjects.history.incidents import IncidentKind, history_from_records
-from states.subjects.history.records import Deed, DeedKind
+from states.history.incident_words import describe_cause
+from states.history.incidents import IncidentKind, history_from_records
+from states.history.records import Deed, DeedKind
 from tests.states.incidents_support import ALONE, LOST, MOVED, STOPPED, WELL, watch
 
 

@@ -8,7 +8,7 @@ import pytest
 from attrs import evolve
 
 from states.health.data_safety import CopiesState
-from states.subjects.history.incident_words import (
+from states.history.incident_words import (
     MAX_EVENTS,
     describe_cause,
     format_availability,
@@ -17,9 +17,9 @@ from states.subjects.history.incident_words import (
     summarize_history,
     summarize_incident,
 )
-from states.subjects.history.incidents import IncidentKind, history_from_records
-from states.subjects.history.periods import ServiceLevel, start_of_open_outage
-from states.subjects.history.records import (
+from states.history.incidents import IncidentKind, history_from_records
+from states.history.periods import ServiceLevel, start_of_open_outage
+from states.history.records import (
     MAX_TEXT_CHARACTERS,
     WRITES_WAITED,
     Condition,

@@ -8,6 +8,7 @@ import pytest
 
 from fixtures.situations import situations
 from states.health.assessment import Assessment
+from states.history.records import read_step_key
 from states.model.layer_names import (
     NAMES_OF_WHAT_RUNS,
     PLAIN_NAMES,
@@ -19,7 +20,6 @@ from states.model.layer_names import (
 from states.model.problem import LayerOnNode
 from states.model.profiles import PROFILES
 from states.model.state_enums import Direction, Layer
-from states.subjects.history.records import read_step_key
 
 OWN_WORDS = re.compile(r"\b(ticket|round|sealed|formatted|sides?|claim|layers?)\b")
 

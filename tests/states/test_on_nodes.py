@@ -11,6 +11,7 @@ from fixtures.situations import NAMES
 from states.health.self_repair import WAIT_FOR_REPAIR, self_repair_seen
 from states.health.what_if import Forecaster
 from states.machines import resource
+from states.model.arbiter import BY_HAND
 from states.model.goal import RunLedger, Step
 from states.model.problem import Problem
 from states.model.remedy import UP, Advice
@@ -21,7 +22,6 @@ from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.repair.plan import FLAPPING, RepairPolicies
 from states.rules.invariants import find_step_violation
-from states.subjects.fencing.arbiter import BY_HAND
 from states.subjects.installation.facts import Installation, Installed
 from states.subjects.installation.leadership import is_lead_free, leader_to_replace, supervisor_status_of_nodes
 from states.watch.look_ahead import outdates_look, standby_after_loss

@@ -16,10 +16,10 @@ from orchestrator.web.cluster_json import cluster_page_sections
 from states.health.assessment import Assessment
 from states.health.problem_kinds import NOT_SERVED
 from states.health.what_if import Forecaster
+from states.history.records import Served
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Role
 from states.planning.repair.plan import RepairPolicies
-from states.subjects.history.records import Served
 from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.dns_node_choice import LoadLimits, choose_nodes_to_publish

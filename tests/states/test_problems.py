@@ -19,13 +19,13 @@ from states.health.problem_kinds import (
     alarm_from_record,
     alarm_to_record,
 )
+from states.history.records import read_step_key
 from states.model.facts import LayerFact
 from states.model.goal import ReadySteps
 from states.model.problem import ClientsOf, LayerOnNode, Problem
 from states.model.state_enums import Direction
 from states.planning.decide import decide
 from states.planning.repair.plan import RepairPolicies, SupervisorDecision
-from states.subjects.history.records import read_step_key
 from states.subjects.witness.arbiter import WITNESS
 from states.watch.alarm_timing import OUTAGE_SECONDS, RECONNECT_SECONDS, SETTLE_SECONDS, AlarmTimer, Moment
 

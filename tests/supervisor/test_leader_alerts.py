@@ -10,7 +10,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from orchestrator.supervisor.listeners import alerts
+from orchestrator.supervisor.listeners import alerts as alerts_module
 from orchestrator.supervisor.listeners.alerts import AlertChannel, AlertListener
 from orchestrator.supervisor.listeners.leader_alerts import HAND_OVER_SECONDS, LeaderAlerts, SharedAlertState
 from orchestrator.transport import CommandExited
@@ -63,7 +63,7 @@ def play(tmp_path, monkeypatch):
     async def at_once(function):  # the virtual clock would jump while a thread works
         function()
 
-    monkeypatch.setattr(alerts.to_thread, "run_sync", at_once)
+    monkeypatch.setattr(alerts_module.to_thread, "run_sync", at_once)
 
     def run(act):
         async def main():

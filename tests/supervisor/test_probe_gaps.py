@@ -14,11 +14,11 @@ from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.situations import HERE, ONE, OTHER, load
 from orchestrator.cli import check, impatient_look, status, status_plugin, watch
 from orchestrator.cli.overview import Overview, row_from_facts
-from orchestrator.config.share import ShareSection
 from orchestrator.probes import all_probes, probe_alarms, viewer
 from orchestrator.probes.probe import Answer, Question
 from orchestrator.render import print_findings
 from orchestrator.subjects.shares import trial as share_trial
+from orchestrator.subjects.shares.section import ShareSection
 from orchestrator.subjects.symptoms import read
 from orchestrator.subjects.symptoms.waiting_writes import find_waiting_writes
 from orchestrator.transport import CommandExited

@@ -10,14 +10,14 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.situations import HERE, ONE, OTHER, load
-from orchestrator.config.share import ShareSection
-from orchestrator.config.versions import VersionsSection
 from orchestrator.probes import all_probes
 from orchestrator.probes.probe import Question
 from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups
 from orchestrator.subjects.shares import trial
+from orchestrator.subjects.shares.section import ShareSection
 from orchestrator.subjects.versions import probe as versions_probe
 from orchestrator.subjects.versions.reports import NodeAnswer
+from orchestrator.subjects.versions.section import VersionsSection
 from orchestrator.transport import CommandExited
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
 from states.health.unserved import WRITES_WAIT, facts_with_probed_outages, refusing_share_problem

@@ -10,9 +10,9 @@ from fixtures.obedient.terminal import Terminal
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import UNITS, ServiceStack, file_server_config, service_config
 from fixtures.sim.layers.stage import play
-from orchestrator.config.share import ShareSection
 from orchestrator.layers.node_file import OUR_SHARES
 from orchestrator.subjects.shares import trial
+from orchestrator.subjects.shares.section import ShareSection
 from orchestrator.subjects.symptoms.waiting_writes import waits_for_own_disk
 from orchestrator.transport import CommandExited
 

@@ -12,14 +12,14 @@ import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import StepFailedError
 from orchestrator.subjects.versions import guard, hiding, on_node, places, take, write_stop, writers
 from orchestrator.subjects.versions.answers import NodeError
+from orchestrator.subjects.versions.section import VersionsSection
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 from orchestrator.subjects.versions.store import ThinVolume, VersionStore
 from states.subjects.versions.room import DAY_SECONDS as DAY
-from states.subjects.versions.table import TABLE, Writes
+from states.subjects.versions.table import WRITE_STOP, Writes
 from tests.ransomware.files_support import use_records_in
 from tests.support.jobs import UnrecordedJob
 from tests.versions.pools_support import GIB, HOUR, NEWEST, NOW, ONE, OTHER, report, use
@@ -174,9 +174,13 @@ def test_writes_stay_stopped_until_the_owner_allows_them(store, monkeypatch):
     assert stops_and_releases(monkeypatch) == STOPS_AND_RELEASES
 
 
-@pytest.mark.parametrize(("row", "wrong"), [(row, one) for row in TABLE for one in Writes if one is not row.target])
+@pytest.mark.parametrize(
+    ("row", "wrong"), [(row, one) for row in WRITE_STOP for one in Writes if one is not row.target]
+)
 def test_no_row_of_the_stop_could_lead_anywhere_else(store, monkeypatch, row, wrong):
-    monkeypatch.setattr(write_stop, "TABLE", tuple(evolve(one, target=wrong) if one is row else one for one in TABLE))
+    monkeypatch.setattr(
+        write_stop, "WRITE_STOP", tuple(evolve(one, target=wrong) if one is row else one for one in WRITE_STOP)
+    )
     assert stops_and_releases(monkeypatch) != STOPS_AND_RELEASES
 
 

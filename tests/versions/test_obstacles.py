@@ -15,11 +15,11 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import HERE, WANTED, load, pair
-from orchestrator.config.versions import VersionsSection
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.probes.probe import Question
 from orchestrator.subjects.versions import convert, on_node, places, probe, store, take
 from orchestrator.subjects.versions.reports import NodeAnswer
+from orchestrator.subjects.versions.section import VersionsSection
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 from states.subjects.versions.layout import BackingVolume
 from states.subjects.versions.room import DAY_SECONDS as DAY

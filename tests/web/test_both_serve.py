@@ -7,9 +7,9 @@ from attrs import evolve
 
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.web.cluster_json import cluster_list_row, cluster_page_sections
+from states.history.records import Served
 from states.model.facts import LayerFact
 from states.model.state_enums import ConnectionState, DiskState, Layer, ReplicationState, Role
-from states.subjects.history.records import Served
 from states.watch.cluster_condition import whether_served
 from tests.layers.ctdb.facts_support import TEXT, A, B, seen
 from tests.supervisor.pictures import START, snapshot

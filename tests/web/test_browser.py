@@ -14,12 +14,13 @@ from fixtures.sim.clock import sleep
 from fixtures.web.browser import Browser
 from fixtures.web.serving import Show, serving
 from orchestrator.config import Config
-from orchestrator.config.share import ShareSection
+from orchestrator.subjects.shares.section import ShareSection
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
 from orchestrator.web import PageAccessGuard
 from states.health.assessment import Assessment
 from states.health.problem_kinds import DIVERGED, FENCING, NOT_SERVED
+from states.history.records import Deed, DeedKind
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts, LayerFact
 from states.model.fullness import Fullness
@@ -27,7 +28,6 @@ from states.model.job import Job, JobKind, JobRecord
 from states.model.problem import Problem
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import ConnectionState, Direction, Layer
-from states.subjects.history.records import Deed, DeedKind
 from states.subjects.versions.problems import WRITES_STOPPED
 from states.watch.cluster_snapshot import StateTransition
 from tests.sim.first_seconds_support import PAIRS, SAMPLE_SECONDS

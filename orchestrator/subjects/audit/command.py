@@ -19,7 +19,6 @@ from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_to_nodes
 from orchestrator.cli.moments import FORMS, MomentOption
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import served_folders
 from orchestrator.errors import ConfigError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each
@@ -32,6 +31,7 @@ from orchestrator.subjects.versions.command import json_option, read_versions_co
 from orchestrator.subjects.versions.node_commands import run_on_node
 from orchestrator.subjects.versions.pair import look_at_versions
 from orchestrator.subjects.versions.paths import PathInMount, as_typed, format_time, parse_path
+from orchestrator.subjects.versions.validate import served_folders
 from orchestrator.transport import Transport
 from states.subjects.ransomware.incident import Client
 

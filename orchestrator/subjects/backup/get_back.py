@@ -12,13 +12,13 @@ import anyio
 from attrs import Factory, define, evolve, frozen
 
 from orchestrator.config import Config
-from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError, failure
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.job import JobSite, RowWork, running_job
 from orchestrator.subjects.backup.nodes import FILE_JOB_DIR, BackupNodes, NodeFailedError, nodes_with
 from orchestrator.subjects.backup.restore import follow_job
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions.files import guard_settings
 from orchestrator.subjects.versions.paths import PathInMount, format_time, parse_time
 from orchestrator.subjects.versions.reports import read_reports

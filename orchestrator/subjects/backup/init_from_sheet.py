@@ -16,17 +16,17 @@ from orchestrator.cli.busy_notice import run_with_notice_on_terminal
 from orchestrator.cli.common import make_transport
 from orchestrator.cli.init_new_pair import NewPairOptions, ask_about_pair, look_at_blank_servers
 from orchestrator.config import load
-from orchestrator.config.backup import BackupSection
 from orchestrator.config.stack_sections import server_name_from
-from orchestrator.drbd.adopt.generate_config import SshDestination, ssh_only_config
 from orchestrator.durable_files import owner_only_umask
 from orchestrator.errors import ConfigError, StepFailedError
 from orchestrator.node import look
 from orchestrator.node_call import call_node, output_of
 from orchestrator.remote_command import CommandEffect
+from orchestrator.subjects.adoption.generate_config import SshDestination, ssh_only_config
 from orchestrator.subjects.backup.command import table_of_backups
 from orchestrator.subjects.backup.nodes import BackupNodes, NodeFailedError
 from orchestrator.subjects.backup.on_node.files import unpack
+from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.preparation.new_config import remarks_on, render_new_pair
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.write_toml import toml_key, toml_value

@@ -10,11 +10,11 @@ from typing import Any
 from attrs import evolve, frozen
 
 from orchestrator.config import Config
-from orchestrator.config.backup import BackupSection
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.node_call import ask_each, output_of, run_program, task_if_gone
 from orchestrator.node_program import node_program_argv
 from orchestrator.remote_command import CommandEffect, builtin_command
+from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts

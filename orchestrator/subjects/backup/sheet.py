@@ -11,9 +11,9 @@ from typing import Any
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.config.backup import BackupSection
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups, NodeFailedError
+from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.text.write_toml import toml_key, toml_value
 from states.health.last_tests import last_successes

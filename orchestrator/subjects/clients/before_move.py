@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from attrs import frozen
 
-from orchestrator.config.service import ServiceSection
 from orchestrator.subjects.clients.look import NFS, SMB, clients_script, parse_clients
+from orchestrator.subjects.service.section import ServiceSection
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.sanitize import printable
 from states.model.distributions import all_unit_names

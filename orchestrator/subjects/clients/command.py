@@ -16,7 +16,6 @@ from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import served_folders
 from orchestrator.errors import ConfigError, StepFailedError, failure
 from orchestrator.subjects.clients.choose import (
     Choice,
@@ -32,6 +31,7 @@ from orchestrator.subjects.clients.choose import (
 from orchestrator.subjects.clients.look import Clients, HeldFile, Session, look_at_clients
 from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.paths import format_time, parse_path
+from orchestrator.subjects.versions.validate import served_folders
 from orchestrator.text.sanitize import printable
 from orchestrator.transport import Transport
 

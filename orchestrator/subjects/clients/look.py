@@ -11,9 +11,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from attrs import evolve, field, frozen
 
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import served_folders
 from orchestrator.node_call import ask_each, call_node, complaint_of
 from orchestrator.subjects.clients.holders import SMBSTATUS, parse_nfs_address, parse_nfs_states, parse_smbstatus
+from orchestrator.subjects.versions.validate import served_folders
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, Transport

@@ -16,10 +16,10 @@ from orchestrator.advice_output import finding_to_json
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import Config
-from orchestrator.config.service import full_systemd_unit_name
 from orchestrator.node_call import ask_each, printed_by, run_program
 from orchestrator.render import print_findings
 from orchestrator.subjects.comparison.parse import parse_node_setup
+from orchestrator.subjects.service.section import full_systemd_unit_name
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from orchestrator.transport import CommandExited, Transport

@@ -7,11 +7,11 @@ from functools import cache
 from pathlib import Path
 
 from orchestrator.config import Config
-from orchestrator.config.service import ServiceSection
-from orchestrator.config.share import STATE_FOLDER
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.node_call import call_node, output_of
 from orchestrator.remote_command import CommandEffect
+from orchestrator.subjects.service.section import ServiceSection
+from orchestrator.subjects.shares.section import STATE_FOLDER
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts

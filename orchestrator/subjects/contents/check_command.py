@@ -18,13 +18,13 @@ from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config
 from orchestrator.cli.progress_bars import progress_bars
 from orchestrator.config import Config
-from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.errors import ConfigError, StepFailedError
 from orchestrator.subjects.clients.choose import shown_path
 from orchestrator.subjects.contents.node_programs import FIND_UNFIT, RENAME, change_on_node, read_on_node
-from orchestrator.subjects.contents.on_node import find_unfit
+from orchestrator.subjects.contents.on_node import find_unfit as kinds
 from orchestrator.subjects.contents.room_command import take_version_first
 from orchestrator.subjects.contents.trees import Tree, Trees, folders_in, look_at_trees, places_of
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions.paths import PathInMount, format_time
 from orchestrator.text.sanitize import printable
 from orchestrator.transport import Transport
@@ -97,18 +97,18 @@ async def rename_files(transport: Transport, live: Tree, files: Sequence[UnfitFi
 
 SHOWN_FILES, SOMETHING_TO_DO, USUAL_ENCODING = 10, 10, "cp1252"
 HEADINGS = {
-    find_unfit.NOT_UTF8: "Names that are not in UTF-8, so clients do not see them",
-    find_unfit.CHARACTER: "Names with a character that Windows forbids, so clients see them garbled",
-    find_unfit.ENDING: "Names that end with a dot or a space, so clients see them garbled",
-    find_unfit.RESERVED: "Names that Windows keeps for devices",
-    find_unfit.TWIN: "Names that differ from another one only in case or Unicode form, so clients may open the other file",
-    find_unfit.LONG_PATH: "Paths that are too long for many Windows programs, with all below them. Shorten a folder's name",
-    find_unfit.OWNER: "Owners that the pair does not know, also inside these folders. Add the user and copy again, or chown",
-    find_unfit.GROUP: "Groups that the pair does not know, also inside these folders. Add the group and copy again, or chgrp",
-    find_unfit.BROKEN_LINK: "Symbolic links that lead nowhere. Delete them, or correct them",
-    find_unfit.LINK_OUTSIDE: "Symbolic links that lead out of the share, which clients cannot follow. Copy their targets in",
-    find_unfit.SPECIAL: "Special files, which clients cannot open. Delete them",
-    find_unfit.UNREADABLE: "Files and folders that could not be read",
+    kinds.NOT_UTF8: "Names that are not in UTF-8, so clients do not see them",
+    kinds.CHARACTER: "Names with a character that Windows forbids, so clients see them garbled",
+    kinds.ENDING: "Names that end with a dot or a space, so clients see them garbled",
+    kinds.RESERVED: "Names that Windows keeps for devices",
+    kinds.TWIN: "Names that differ from another one only in case or Unicode form, so clients may open the other file",
+    kinds.LONG_PATH: "Paths that are too long for many Windows programs, with all below them. Shorten a folder's name",
+    kinds.OWNER: "Owners that the pair does not know, also inside these folders. Add the user and copy again, or chown",
+    kinds.GROUP: "Groups that the pair does not know, also inside these folders. Add the group and copy again, or chgrp",
+    kinds.BROKEN_LINK: "Symbolic links that lead nowhere. Delete them, or correct them",
+    kinds.LINK_OUTSIDE: "Symbolic links that lead out of the share, which clients cannot follow. Copy their targets in",
+    kinds.SPECIAL: "Special files, which clients cannot open. Delete them",
+    kinds.UNREADABLE: "Files and folders that could not be read",
 }
 NO_VERSION_OF_GFS2 = """\
 {mount} is on GFS2 and has no version. To read all its files gathers locks that slow a take-over.
@@ -196,7 +196,7 @@ def check_files(
         kept = (f"{printable(name)} has kept its name: {printable(why)}" for name, why in left.items())
         click.echo("\n".join((f"Renamed {_count(renamed)}.", *kept)))
     elif planned:
-        click.echo(_how_to_repair(path, encoding, live=live, has_old_names=find_unfit.NOT_UTF8 in counts))
+        click.echo(_how_to_repair(path, encoding, live=live, has_old_names=kinds.NOT_UTF8 in counts))
     return StepFailedError.code if left else SOMETHING_TO_DO if counts.total() > renamed else 0
 
 

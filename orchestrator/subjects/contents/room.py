@@ -10,12 +10,12 @@ from typing import Any
 from attrs import evolve, frozen
 
 from orchestrator.config import Config
-from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.errors import ConfigError
 from orchestrator.node_call import ask_each, printed_by, run_program
 from orchestrator.subjects.clients.choose import shown_path
 from orchestrator.subjects.contents.node_programs import COUNT_ROOM, read_on_node
 from orchestrator.subjects.contents.trees import Tree, Trees, folders_in
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions.paths import PathInMount, format_time
 from orchestrator.text.sanitize import printable
 from orchestrator.transport import Transport

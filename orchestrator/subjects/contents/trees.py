@@ -9,11 +9,11 @@ from collections.abc import Mapping
 from attrs import evolve, frozen
 
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import served_folders
 from orchestrator.errors import ConfigError, failure
 from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.paths import PathInMount, parse_path
+from orchestrator.subjects.versions.validate import served_folders
 from orchestrator.transport import Transport
 
 SCRIPT = """look_trees() {

@@ -15,12 +15,12 @@ from orchestrator.cli.invocation import carry_out_job, open_invocation
 from orchestrator.cli.passwords import password_option, read_password
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
-from orchestrator.config.share_access import admits_every_user
 from orchestrator.errors import ConfigError
 from orchestrator.run.job import JobSite
 from orchestrator.subjects.domain.membership import JoinRequest, find_joining_node, join_domain, serving_by_node
 from orchestrator.subjects.domain.node_calls import DomainNodes
 from orchestrator.subjects.domain.settings import wanted_membership
+from orchestrator.subjects.shares.access import admits_every_user
 from orchestrator.subjects.up_down.reach import run_to_goal
 from states.machines.requests import JOIN_DOMAIN
 from states.model.state_enums import Direction

@@ -5,9 +5,9 @@ from __future__ import annotations
 from attrs import field, frozen
 
 from orchestrator.config import Config
-from orchestrator.config.domain import OTHER_IDS
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.subjects.domain.node_calls import DomainNodes, last_line
+from orchestrator.subjects.domain.section import OTHER_IDS
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused
 from states.model.problem import Problem

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from orchestrator.config import Config
-from orchestrator.config.share import STATE_FOLDER
+from orchestrator.subjects.shares.section import STATE_FOLDER
 from orchestrator.subjects.users.settings import FOLDER_SCRIPT
 from orchestrator.text.node_records import RECORD_PATHS
 from states.subjects.domain.facts import WantedMembership

@@ -8,15 +8,16 @@ from functools import partial
 from attrs import define, evolve, field
 
 from orchestrator.errors import OrchestrateError, UserDeclinedError
+from orchestrator.node.history import NodeHistoryError, append_history_on_node
 from orchestrator.node.lease import own_user_and_host
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job import RowWork, RunningJob, running_job
 from orchestrator.subjects.drill.run import Drill
-from orchestrator.subjects.history.file import NodeHistoryError, append_history_on_node
 from orchestrator.subjects.up_down.clients_get_in import require_shares_to_open_without
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.move import move_service
 from orchestrator.subjects.up_down.reach import reach_goal
+from states.history.records import Deed, DeedKind
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.job import JobKind
@@ -24,7 +25,6 @@ from states.model.remedy import Advice
 from states.model.state_enums import Direction, Node
 from states.subjects.drill.plan import DrillPlan, describe_pair, steps_after_unfinished_drill
 from states.subjects.drill.table import TABLE, Victim
-from states.subjects.history.records import Deed, DeedKind
 
 
 class DrillBrokenOffError(OrchestrateError):

@@ -9,11 +9,11 @@ import shlex
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.config.export import ONLY_NFS4_LINE, SUBTREE_CHECK, ExportSection, checks_subtree
-from orchestrator.config.service import mount_unit_name
-from orchestrator.config.share import STATE_FOLDER
-from orchestrator.config.validate_exports import HOST_NAMES
 from orchestrator.layers.node_file import NodeFile
+from orchestrator.subjects.exports.section import ONLY_NFS4_LINE, SUBTREE_CHECK, ExportSection, checks_subtree
+from orchestrator.subjects.exports.validate import HOST_NAMES
+from orchestrator.subjects.service.section import mount_unit_name
+from orchestrator.subjects.shares.section import STATE_FOLDER
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.node_records import RECORD_PATHS

@@ -7,8 +7,8 @@ from typing import Any
 from orchestrator.config.sections import Config
 from orchestrator.subjects.fencing.arbiter_driver import POWER_DRIVER
 from orchestrator.subjects.witness.driver import WITNESS_DRIVER
+from states.model.arbiter import BY_HAND, NO_ARBITER
 from states.subjects.fencing.agents import AGENTS
-from states.subjects.fencing.arbiter import BY_HAND, NO_ARBITER
 from states.subjects.quorum.arbiter import QUORUM
 from states.subjects.witness.arbiter import WITNESS
 

@@ -21,18 +21,18 @@ from orchestrator.cli.common import (
 )
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError
+from orchestrator.node.history import NodeHistoryError, append_history_on_node
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, evidence_victim_runs, fence_node, manual_power_off_advice
 from orchestrator.run.journal import Journal, JournalError, Record, last_known_identifiers
-from orchestrator.subjects.history.file import NodeHistoryError, append_history_on_node
+from states.history.records import Deed, DeedKind
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused, RunLedger
 from states.model.remedy import Advice
 from states.model.state_enums import Direction, Node
 from states.planning.next_step_advice import next_step
-from states.subjects.history.records import Deed, DeedKind
 
 
 @click.command()

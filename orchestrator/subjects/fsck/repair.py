@@ -5,7 +5,6 @@ from __future__ import annotations
 from attrs import Factory, define
 
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.errors import RefusedError, failure
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node_call import complaint_of
@@ -16,6 +15,7 @@ from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.reach import reach_goal
 from orchestrator.subjects.versions.files import guard_settings
 from orchestrator.subjects.versions.take import take_version
+from orchestrator.subjects.versions.validate import versioned_resource
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts

@@ -15,11 +15,11 @@ from attrs import NOTHING, Factory, evolve, fields, fields_dict, has
 from orchestrator.config import Config
 from orchestrator.config.on_node_paths import NODE_JOURNALS, NODE_UNIT, STEPS_UNIT
 from orchestrator.config.section_introspection import section_key_types
-from orchestrator.config.supervise import UNREAD_PREFIX
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.installation.archive import PackedFile, content_digest
 from orchestrator.subjects.versions.files import guard_files
 from orchestrator.text.read_shell_scripts import read_scripts
+from orchestrator.text.redact import UNREAD_PREFIX
 from orchestrator.text.write_toml import toml_key, toml_value
 
 HEADING = """\

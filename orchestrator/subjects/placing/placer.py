@@ -9,7 +9,6 @@ from typing import Any
 
 from attrs import Factory, define, frozen
 
-from orchestrator.config.share import HIDDEN_FOLDERS, STATE_FOLDER
 from orchestrator.errors import StepFailedError
 from orchestrator.node_call import run_program
 from orchestrator.node_program import node_program_argv
@@ -17,6 +16,7 @@ from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.placing.files import FileKind, FileSource, Pieces, Placement, SourceFile
 from orchestrator.subjects.placing.on_node import PlacingAction, Reason
 from orchestrator.subjects.placing.rights import AccountNumbers, SavedRights
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS, STATE_FOLDER
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
 

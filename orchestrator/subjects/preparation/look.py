@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.drbd.step_call import yes_or_no
 from orchestrator.layers.profiles import expected_stack
 from orchestrator.node import look
@@ -19,6 +18,7 @@ from orchestrator.subjects.fencing.files import fence_agents_of_node
 from orchestrator.subjects.preparation.hardware import parse_description
 from orchestrator.subjects.preparation.section import PrepareSection
 from orchestrator.subjects.setup.parse import missing_programs
+from orchestrator.subjects.versions.validate import versioned_resource
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport

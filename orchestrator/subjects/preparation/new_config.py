@@ -10,10 +10,10 @@ from os.path import commonprefix
 
 from attrs import field, frozen
 
-from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS, USUAL_ADMINS
 from orchestrator.config.stack_sections import server_name_from
-from orchestrator.drbd.adopt.generate_config import SshDestination
+from orchestrator.subjects.adoption.generate_config import SshDestination
 from orchestrator.subjects.preparation.hardware import FoundDisk, Hardware, Network, has_own_cards
+from orchestrator.subjects.shares.section import NEW_PAIR_SAMBA_KEYS, USUAL_ADMINS
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.write_toml import toml_key, toml_value
 from states.model.sizes import MIB, internal_metadata_kib

@@ -6,6 +6,7 @@ from orchestrator.config import Config
 from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
 from orchestrator.probes.probe import Answer, Probe, Question
 from orchestrator.remote_command import CommandEffect
+from orchestrator.subjects.preparation.look import read_package_plan, read_preparation_plan
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.diagnosis.formatting import join_with_and
@@ -13,6 +14,7 @@ from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, advise_edit
 from states.subjects.installation.steps import needs_owners_login
+from states.subjects.preparation.plan import preparation_problems
 
 SUDO_WITHOUT_PASSWORD = ProblemKind("sudo-without-password", Severity.NOTICE)
 SCRIPT = read_scripts("subjects/preparation/probe.sh")
@@ -50,4 +52,15 @@ async def _ask_sudo_rules(question: Question) -> Answer:
     return Answer(await find_sudo_rules(question.config, question.remote.transport, question.facts))
 
 
-PROBES = (Probe("sudo", _ask_sudo_rules, slow=True),)
+async def _ask_preparation(question: Question) -> Answer:
+    nodes = question.facts.nodes
+    if all(side.configured for node in nodes for _, side in node.sides) or len(question.reachable) < len(nodes):
+        return Answer()
+    read = read_package_plan if any(node.user for node in nodes) else read_preparation_plan
+    return Answer(preparation_problems(await read(question.config, question.remote.transport)))
+
+
+PROBES = (
+    Probe("preparation", _ask_preparation),
+    Probe("sudo", _ask_sudo_rules, slow=True),
+)

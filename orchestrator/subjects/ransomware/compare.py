@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
-from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.subjects.ransomware.samples import GONE, Damage, NewFiles, read_sample
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from states.subjects.ransomware.damage import ALARM_WEIGHT, is_in_backup_bundle, may_be_damaged, weigh_damage
 
 CLOCK_MARGIN_SECONDS = 300

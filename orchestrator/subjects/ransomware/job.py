@@ -7,7 +7,6 @@ from collections.abc import Callable, Sequence
 import anyio
 from attrs import evolve
 
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.errors import RefusedError, StepFailedError, failure
 from orchestrator.node_call import NodeShell, ask_each
 from orchestrator.run.job import JobSite, RowWork, running_job
@@ -20,6 +19,7 @@ from orchestrator.subjects.versions.paths import format_time
 from orchestrator.subjects.versions.restore import Changes, weight_of
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.take import take_version
+from orchestrator.subjects.versions.validate import versioned_resource
 from states.machines.requests import DECIDE_ON_DAMAGE
 from states.model.job import JobKind
 from states.subjects.ransomware.incident import RansomwareIncident, kept_versions, merge_incidents

@@ -13,12 +13,12 @@ from pathlib import Path
 
 from attrs import Factory, define
 
-from orchestrator.config.share import STATE_FOLDER
 from orchestrator.subjects.placing.on_node import opened
 from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.compare import find_damage
 from orchestrator.subjects.ransomware.samples import NewFiles, read_sample
 from orchestrator.subjects.ransomware.watch import LEAD_SECONDS
+from orchestrator.subjects.shares.section import STATE_FOLDER
 from orchestrator.subjects.versions.copy_back import FAILED, KEPT, Changes, CopyBack, folder_at, status_of
 from orchestrator.subjects.versions.places import whole_version
 from orchestrator.subjects.versions.store import read_note, replace_file, run, sync_paths

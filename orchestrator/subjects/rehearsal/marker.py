@@ -11,9 +11,9 @@ import shlex
 from attrs import define
 
 from orchestrator.config import Config
-from orchestrator.config.share import STATE_FOLDER
 from orchestrator.node_call import run_program
 from orchestrator.remote_command import CommandEffect
+from orchestrator.subjects.shares.section import STATE_FOLDER
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, Transport
 from states.subjects.rehearsal.facts import FailedTrial

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 
 from orchestrator.config import Config
-from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.config.stack_sections import SambaSection
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.subjects.ctdb.files import durable_handle_lines
@@ -15,6 +14,7 @@ from orchestrator.subjects.domain.settings import domain_global_lines
 from orchestrator.subjects.flusher.on_node.reports import MARK, UNFLUSHED
 from orchestrator.subjects.flusher.samba_lines import flusher_global_lines, takes_modules
 from orchestrator.subjects.samba.share_lines import PRIVATE_FOLDER_SCRIPT, guest_lines, share_lines
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.users.settings import identity_global_lines, restricting_section
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
 from orchestrator.text.node_parts import PLACES

@@ -10,11 +10,11 @@ import shlex
 from collections.abc import Iterable, Iterator
 
 from orchestrator.config import Config
-from orchestrator.config.share import EVERY_USER, HIDDEN_FOLDERS, SHARES_GROUP, ShareSection
-from orchestrator.config.share_access import admins_of
-from orchestrator.config.validate_shares import option_id
 from orchestrator.subjects.flusher.samba_lines import has_flusher, takes_modules
 from orchestrator.subjects.samba.vfs_modules import MODULE_OPTIONS, vfs_lines
+from orchestrator.subjects.shares.access import admins_of
+from orchestrator.subjects.shares.section import EVERY_USER, HIDDEN_FOLDERS, SHARES_GROUP, ShareSection
+from orchestrator.subjects.shares.validate import option_id
 from orchestrator.subjects.versions.files import stopping_lines
 from orchestrator.text.node_parts import PLACES
 

@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator, Sequence
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.config.share import ShareSection
-from orchestrator.config.share_access import admins_of
-from orchestrator.config.validate_shares import option_id
 from orchestrator.subjects.flusher.samba_lines import report_lines, takes_modules
+from orchestrator.subjects.shares.access import admins_of
+from orchestrator.subjects.shares.section import ShareSection
+from orchestrator.subjects.shares.validate import option_id
 from orchestrator.subjects.versions.files import shadow_copy_lines
 
 MODULE_OPTIONS = frozenset(("vfsobjects", "vfsobject"))

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from orchestrator.config import Config
 from orchestrator.config.mount_options import is_sync_unwanted, mount_options, options_for_shares
-from orchestrator.config.service import full_systemd_unit_name
 from orchestrator.layers.layer_driver_types import Call, ExpectedService, ExpectedStack, LayerStep
 from orchestrator.subjects.connections.steps import with_tickles
+from orchestrator.subjects.service.section import full_systemd_unit_name
 from states.model.step_kinds import Action
 
 NONE = "-"

@@ -7,9 +7,9 @@ import shlex
 
 from attrs import frozen
 
-from orchestrator.config.service import ServiceSection, full_systemd_unit_name
+from orchestrator.subjects.service.section import ServiceSection, full_systemd_unit_name
+from states.history.records import Pause, PauseCause
 from states.model.facts import NodeFacts
-from states.subjects.history.records import Pause, PauseCause
 
 SHOW = "timeout -k 1 5 systemctl show -p Id,ActiveEnterTimestampMonotonic,InactiveEnterTimestampMonotonic --"
 UPTIME = """read -r uptime _ </proc/uptime; printf '\\nuptime=%s\\n' "$uptime\""""

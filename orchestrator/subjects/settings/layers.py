@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.config.share import SHARES_GID, SHARES_GROUP
 from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerDriver, LayerStep, Profile, Subject
 from orchestrator.layers.node_file import NodeFile, files_as_shell_arguments
 from orchestrator.layers.state_reader_helpers import DOWN, UP, StateAndDetail, fact_reader
 from orchestrator.subjects.setup.parse import config_files_state
 from orchestrator.subjects.shares.layers import tidy_stock_prefix
+from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.profiles import FILE_SERVER_ROWS, SETTINGS_LAYER

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS
 from orchestrator.node_call import call_node, output_of
 from orchestrator.subjects.discovery.files import announcer_findings, install_announcers
 from orchestrator.subjects.flusher.install import install_flushers, unslowed_guess_findings
+from orchestrator.subjects.shares.section import NEW_PAIR_SAMBA_KEYS
 from orchestrator.subjects.shares.strangers import close_to_strangers
 from orchestrator.subjects.shares.time_machine import time_machine_findings
 from orchestrator.subjects.shares.top_folders import tend_top_folders

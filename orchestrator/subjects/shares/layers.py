@@ -7,13 +7,13 @@ from collections.abc import Iterator
 
 from orchestrator.config import Config
 from orchestrator.config.mount_options import is_sync_unwanted, options_for_shares
-from orchestrator.config.share import SHARES_GID, SHARES_GROUP, ShareSection
-from orchestrator.config.share_access import admins_of, has_writers
-from orchestrator.config.validate_shares import option_id
 from orchestrator.layers.layer_driver_types import Call, Subject
 from orchestrator.layers.once_per_mount import once_per_mount_driver
 from orchestrator.subjects.samba.files import render_samba_conf
 from orchestrator.subjects.samba.vfs_modules import mounts_with_added_modules
+from orchestrator.subjects.shares.access import admins_of, has_writers
+from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP, ShareSection
+from orchestrator.subjects.shares.validate import option_id
 
 
 def apply_shares_argv(config: Config, node: str, service: str) -> Call:

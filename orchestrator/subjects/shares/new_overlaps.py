@@ -7,12 +7,12 @@ import re
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.config.share import EVERY_USER, ShareSection
-from orchestrator.config.share_access import Overlap, find_overlaps
 from orchestrator.layers.node_file import OUR_SHARES
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.subjects.exports.files import EXPORTS, escaped_path
 from orchestrator.subjects.samba.share_lines import AUTHENTICATED_USERS_SID, EVERYONE_SID
+from orchestrator.subjects.shares.access import Overlap, find_overlaps
+from orchestrator.subjects.shares.section import EVERY_USER, ShareSection
 from orchestrator.text.config_syntax_helpers import parse_ini_sections
 from orchestrator.transport import Transport
 from states.model.goal import Refused

@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.config.share import ShareSection
 from orchestrator.node_call import call_node, output_of
+from orchestrator.subjects.shares.section import ShareSection
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts

@@ -13,11 +13,11 @@ from ipaddress import ip_address, ip_interface
 from pathlib import PurePath
 
 from orchestrator.config import Config
-from orchestrator.config.share import ShareSection
-from orchestrator.config.validate_shares import option_id
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.subjects.samba.share_lines import has_guest_option, share_lines
+from orchestrator.subjects.shares.section import ShareSection
+from orchestrator.subjects.shares.validate import option_id
 from orchestrator.subjects.shares.visit import SCRIPT as VISIT_SCRIPT
 from orchestrator.subjects.shares.visit import Visit
 from orchestrator.text.config_syntax_helpers import ini_section, join_nonempty_lines

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.config.share import EVERY_USER, USUAL_ADMINS
-from orchestrator.config.share_access import listed_names
 from orchestrator.node_call import call_node, output_of
+from orchestrator.subjects.shares.access import listed_names
+from orchestrator.subjects.shares.section import EVERY_USER, USUAL_ADMINS
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import Transport
 from states.model.problem import Problem, ProblemKind, Severity

@@ -15,11 +15,11 @@ from ipaddress import ip_address, ip_network
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.config.export import ExportSection
-from orchestrator.config.share import ShareSection
-from orchestrator.config.validate_shares import option_id
 from orchestrator.layers.layer_driver_types import Call
+from orchestrator.subjects.exports.section import ExportSection
 from orchestrator.subjects.shares import visit_on_node as answers
+from orchestrator.subjects.shares.section import ShareSection
+from orchestrator.subjects.shares.validate import option_id
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import PACKAGE
 from states.health.unserved import refusing_export_problem, unreached_share_problem, untried_shares_problem

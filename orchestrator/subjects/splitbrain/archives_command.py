@@ -82,7 +82,7 @@ def extract(
 
 
 def _files_of_users(top: Path) -> Iterator[str]:
-    from orchestrator.config.share import STATE_FOLDER
+    from orchestrator.subjects.shares.section import STATE_FOLDER
 
     for folder, below, files in os.walk(top):
         below[:] = sorted(set(below) - {STATE_FOLDER})

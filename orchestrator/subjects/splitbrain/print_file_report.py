@@ -10,8 +10,8 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from orchestrator.config.share import STATE_FOLDER
 from orchestrator.render import make_console
+from orchestrator.subjects.shares.section import STATE_FOLDER
 from orchestrator.subjects.splitbrain.file_changes import FileChange, FileChangeKind, FileReport
 from orchestrator.subjects.splitbrain.file_tree import FileEntry
 from states.model.size_format import format_size

@@ -26,9 +26,6 @@ from orchestrator.cli.common import (
 )
 from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
-from orchestrator.config.share_addresses import dns_records
-from orchestrator.drbd.adopt.in_force import record_defaults_in_force
-from orchestrator.drbd.adopt.settle_defaults import kept_default_problems
 from orchestrator.probes.set_up import close_config_with_passwords
 from orchestrator.render import (
     make_console,
@@ -36,7 +33,10 @@ from orchestrator.render import (
     print_wrapped,
 )
 from orchestrator.run.progress_listener import RunOutcome
+from orchestrator.subjects.adoption.in_force import record_defaults_in_force
+from orchestrator.subjects.adoption.settle_defaults import kept_default_problems
 from orchestrator.subjects.installation.in_force import REPLACE_FLAG
+from orchestrator.subjects.shares.addresses import dns_records
 from orchestrator.subjects.up_down.down import take_down
 from orchestrator.subjects.up_down.introduction import Introduction
 from orchestrator.subjects.up_down.invocation import Invocation

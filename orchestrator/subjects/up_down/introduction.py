@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.config.share_addresses import dns_lines, share_address_lines
 from orchestrator.run.journal import Journal
 from orchestrator.subjects.backup.sheet import lines_for_first_backup
+from orchestrator.subjects.shares.addresses import dns_lines, share_address_lines
 from states.model.facts import ClusterFacts
 
 PAIR = "the pair"

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import anyio
 from anyio.streams.buffered import BufferedByteReceiveStream
 
-from orchestrator.config.server_room import UpsAddress
+from orchestrator.subjects.ups.section import UpsAddress
 from orchestrator.text.sanitize import decode_and_sanitize
 from states.subjects.ups.facts import UpsReading
 

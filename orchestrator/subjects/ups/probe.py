@@ -5,13 +5,13 @@ from __future__ import annotations
 import anyio
 from attrs import evolve
 
-from orchestrator.config.server_room import UpsAddress, UpsSection
 from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
 from orchestrator.node.lease import own_holder_id
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.subjects.ups.nut import read_ups
+from orchestrator.subjects.ups.section import UpsAddress, UpsSection
 from orchestrator.subjects.ups.stop import PowerMarks
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.subjects.ups.facts import Power, UpsReading

@@ -13,8 +13,8 @@ from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import Config
-from orchestrator.config.share_access import access_of_user, shares_naming
 from orchestrator.errors import StepFailedError
+from orchestrator.subjects.shares.access import access_of_user, shares_naming
 from orchestrator.subjects.users.directory import StoredChange
 from orchestrator.subjects.users.node_calls import AccountNodes
 from states.subjects.users.accounts import Accounts

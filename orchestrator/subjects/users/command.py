@@ -14,8 +14,8 @@ from orchestrator.cli.common import confirm_or_abort, read_config, wall_clock
 from orchestrator.cli.passwords import password_option, read_new_password
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
-from orchestrator.config.share_access import access_of_user, shares_naming
 from orchestrator.errors import ConfigError, RefusedError
+from orchestrator.subjects.shares.access import access_of_user, shares_naming
 from orchestrator.subjects.users import operations
 from orchestrator.subjects.users.account_commands import (
     align_columns,

@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterable, Sequence
 from attrs import evolve, field, frozen
 
 from orchestrator.config import Config
-from orchestrator.config.share_access import shares_naming
 from orchestrator.errors import ConfigError, LeaseHeldError, StepFailedError
 from orchestrator.remote_command import CommandEffect
+from orchestrator.subjects.shares.access import shares_naming
 from orchestrator.subjects.users.directory import (
     Directory,
     StoredChange,

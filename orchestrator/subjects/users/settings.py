@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.config import Config
-from orchestrator.config.share import STATE_FOLDER
+from orchestrator.subjects.shares.section import STATE_FOLDER
 from orchestrator.text.config_syntax_helpers import ini_section
 from orchestrator.text.node_records import RECORD_PATHS
 from states.subjects.users.accounts import NUMBERS, SHARED_SYSTEM_GROUPS

@@ -8,9 +8,9 @@ from collections.abc import Collection, Iterable, Mapping
 
 from attrs import evolve
 
-from orchestrator.config.share import SHARES_GID
 from orchestrator.node_call import output_of
 from orchestrator.remote_command import CommandEffect
+from orchestrator.subjects.shares.section import SHARES_GID
 from orchestrator.subjects.users.node_calls import MANY_ACCOUNTS_SECONDS, AccountCall, AccountNodes, as_whole_file
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.sanitize import decode_and_sanitize

@@ -13,7 +13,7 @@ from datetime import date
 from attrs import evolve, field, frozen
 
 from orchestrator.errors import ConfigError
-from orchestrator.subjects.users import exported_accounts
+from orchestrator.subjects.users import exported_accounts as exported
 from orchestrator.subjects.users.valid_names import HIGHEST_NUMBER, HOW_TO_NAME, why_no_account_name, why_no_password
 from orchestrator.text.sanitize import printable
 
@@ -120,7 +120,7 @@ def _with_lines(first: str, lines: Sequence[str]) -> str:
 def _read_colon_lines(text: str) -> tuple[list[_Entry], list[str]] | None:
     """Return None unless most lines have one such form."""
     lines = {at: _trim(one) for at, one in enumerate(re.split(r"\r\n?|\n", text), 1) if _trim(one)[:1] not in ("", "#")}
-    forms = (exported_accounts.SMBPASSWD_LINE, exported_accounts.PASSWD_LINE, exported_accounts.PDBEDIT_LINE)
+    forms = (exported.SMBPASSWD_LINE, exported.PASSWD_LINE, exported.PDBEDIT_LINE)
     form = next(
         (one for one in forms if 2 * sum(bool(one.fullmatch(line)) for line in lines.values()) > len(lines)), None
     )
@@ -131,15 +131,13 @@ def _read_colon_lines(text: str) -> tuple[list[_Entry], list[str]] | None:
         if (found := form.fullmatch(line)) is None:
             entries.append(_Entry(at, NewUser(""), mistakes=("it has not the form of the other lines",)))
             continue
-        cells = {"user": found["user"], "uid": "" if int(found["uid"]) == exported_accounts.NO_UID else found["uid"]}
-        user = evolve(_user_of(cells), password_hash=exported_accounts.hash_of(found))
+        cells = {"user": found["user"], "uid": "" if int(found["uid"]) == exported.NO_UID else found["uid"]}
+        user = evolve(_user_of(cells), password_hash=exported.hash_of(found))
         entries.append(
-            _Entry(
-                at, user, exported_accounts.why_no_person(found), tuple(_mistakes_of_user(user, cells, is_unicode=True))
-            )
+            _Entry(at, user, exported.why_no_person(found), tuple(_mistakes_of_user(user, cells, is_unicode=True)))
         )
     notes = ["such a list has no groups. Add them with `orchestrate group add`"]
-    if form is not exported_accounts.SMBPASSWD_LINE:
+    if form is not exported.SMBPASSWD_LINE:
         notes.append("such a list has no passwords, and does not say who is disabled. That of `pdbedit -Lw` has both")
     return entries, notes
 
@@ -148,13 +146,13 @@ def _read_table(text: str, source: str, today: date, *, is_unicode: bool) -> tup
     heading, below = _find_heading(re.sub(r"(?m)^# *(?=<(user)?name>;)", "", text), source)  # openmediavault's headings
     columns, titles = _columns(heading, source), [_trim(one) for one in heading.cells]
     groups = [at for at, one in enumerate(titles) if _meaning(one) == "groups"]
-    states = {at: kind for at, one in enumerate(titles) if (kind := exported_accounts.state_heading(_word(one)))}
+    states = {at: kind for at, one in enumerate(titles) if (kind := exported.state_heading(_word(one)))}
     entries = []
     for row in (row for row in below if not _is_comment(row, heading, columns)):
         padded = (*row.cells, *[""] * len(titles))
         cells = {key: padded[at] for key, at in columns.items()} | {"groups": "\n".join(padded[at] for at in groups)}
         notes = []
-        if exported_accounts.NO_PASSWORD.fullmatch(_trim(cells.get("password", ""))):
+        if exported.NO_PASSWORD.fullmatch(_trim(cells.get("password", ""))):
             notes.append(f"the password of {_trim(cells['user'])} is a hash or a mask, and is not used")
             del cells["password"]
         user = _user_of(cells)
@@ -187,12 +185,12 @@ def _with_states(entry: _Entry, cells: Sequence[tuple[str, str, str]], today: da
     for title, kind, cell in cells:
         said = f'"{printable(title)}" is {repr(cell) if cell else "empty"}'
         try:
-            if exported_accounts.forbids_login(kind, cell, today):
+            if exported.forbids_login(kind, cell, today):
                 return evolve(entry, why_left_out=said)
-        except exported_accounts.UnclearError as error:
+        except exported.UnclearError as error:
             mistake = f"{said}, which does not tell whether the user may log in. {error}, or remove the column"
             entry = evolve(entry, mistakes=(*entry.mistakes, mistake))
-        if kind == exported_accounts.EXPIRES and exported_accounts.has_end(cell):
+        if kind == exported.EXPIRES and exported.has_end(cell):
             note = f"{said}, but users of the pair do not expire. Remove {entry.user.name} then"
             entry = evolve(entry, notes=(*entry.notes, note))
     return entry
@@ -301,7 +299,7 @@ def _trim(cell: str) -> str:
 
 
 def _user_of(cells: dict[str, str]) -> NewUser:
-    groups = (_trim(one).removeprefix("@") for one in exported_accounts.split_groups(cells.get("groups", "")))
+    groups = (_trim(one).removeprefix("@") for one in exported.split_groups(cells.get("groups", "")))
     number = re.fullmatch(r"([0-9]{1,10})([.,]0+)?", _trim(cells.get("uid", "")))
     password = cells.get("password", "") if _trim(cells.get("password", "")) else ""
     return NewUser(
@@ -324,7 +322,7 @@ def _mistakes_of_user(user: NewUser, cells: dict[str, str], *, is_unicode: bool)
     if user.name.lower() in TOTALS and not user.password:
         yield f"{user.name} looks like the sum of the table. Remove the line, or give this user a password"
     for name in filter(None, (user.name, *user.groups)):
-        if name != user.name and exported_accounts.UNEXPANDED_LIST.fullmatch(name):
+        if name != user.name and exported.UNEXPANDED_LIST.fullmatch(name):
             yield "PowerShell has not written the groups. Select them as @{n='groups';e={$_.MemberOf -join ';'}}"
         elif why := why_no_account_name(name):
             yield f"{why}. {SPACE_IN_GROUP if name != user.name and not why_no_account_name(name.replace(' ', '-')) else HOW_TO_NAME}"

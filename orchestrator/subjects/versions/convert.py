@@ -8,7 +8,6 @@ from attrs import evolve
 
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import NodeShell
@@ -17,6 +16,7 @@ from orchestrator.run.rolling_job import NodeWork, Work, WorkOnNode
 from orchestrator.subjects.versions.files import volume_of_disk
 from orchestrator.subjects.versions.reports import SCRIPT
 from orchestrator.subjects.versions.take import node_shell
+from orchestrator.subjects.versions.validate import versioned_resource
 from orchestrator.transport import Transport
 from states.health.resync_summary import running_resyncs
 from states.machines.rolling import Rolling

@@ -21,9 +21,9 @@ from typing import Protocol
 
 from attrs import Factory, define
 
-from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.subjects.placing.file_rights import read_rights, set_rights
 from orchestrator.subjects.placing.on_node import opened
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions.side_by_side import SideBySide
 
 PIECE_BYTES, BLOCK_BYTES = 1 << 20, 64 << 10

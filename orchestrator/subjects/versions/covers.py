@@ -18,8 +18,8 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.subjects.placing.on_node import fold_case, opened
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.copy_back import Names, folder_at, status_of
 

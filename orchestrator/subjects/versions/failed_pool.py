@@ -7,7 +7,6 @@ import json
 
 from attrs import evolve, frozen
 
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.errors import RefusedError, failure
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import NodeShell
@@ -16,6 +15,7 @@ from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.files import volume_of_disk
 from orchestrator.subjects.versions.pair import VersionedPair
 from orchestrator.subjects.versions.take import node_shell
+from orchestrator.subjects.versions.validate import versioned_resource
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.machines.rolling import Rolling

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 
 from orchestrator.config import Config
-from orchestrator.config.share import ShareSection
-from orchestrator.config.validate_shares import option_id
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.subjects.preparation.section import LOGICAL_VOLUME
 from orchestrator.subjects.ransomware.records import lock_out_folders, share_file
+from orchestrator.subjects.shares.section import ShareSection
+from orchestrator.subjects.shares.validate import option_id
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
+from orchestrator.subjects.versions.validate import versioned_resource
 from orchestrator.text.read_shell_scripts import read_scripts
 
 

@@ -7,10 +7,10 @@ from collections import Counter
 from collections.abc import Iterable
 
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import CSUMS_ALG
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.subjects.versions.files import volume_of_mapper_name
 from orchestrator.subjects.versions.reports import SCRIPT, parse_answer, possibly_thin_disks
+from orchestrator.subjects.versions.validate import CSUMS_ALG
 from orchestrator.transport import Transport
 from states.model.problem import Problem
 from states.subjects.versions.problems import full_copy_problem

@@ -7,7 +7,6 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.errors import RefusedError, failure
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -17,6 +16,7 @@ from orchestrator.run.job_records import require_no_job
 from orchestrator.subjects.versions.node_commands import run_on_node
 from orchestrator.subjects.versions.paths import PathInMount, format_time
 from orchestrator.subjects.versions.reports import read_reports
+from orchestrator.subjects.versions.validate import versioned_resource
 from states.machines.requests import DELETE_VERSIONS, RESUME_WRITES
 from states.model.facts import ClusterFacts
 from states.rules.backup import primary_nodes

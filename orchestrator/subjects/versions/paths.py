@@ -10,9 +10,9 @@ from urllib.parse import unquote
 from attrs import field, frozen
 
 from orchestrator.config import Config
-from orchestrator.config.share import HIDDEN_FOLDERS
-from orchestrator.config.validate_versions import served_folders
 from orchestrator.errors import ConfigError
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
+from orchestrator.subjects.versions.validate import served_folders
 from orchestrator.text.did_you_mean import did_you_mean_hint
 
 TIME = re.compile(r"(\d{4}-\d\d-\d\d)(?:[ T](\d\d?):(\d\d)(?::(\d\d))?)?")

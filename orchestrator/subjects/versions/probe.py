@@ -5,7 +5,6 @@ from __future__ import annotations
 from functools import partial
 
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.node_call import ask_each
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.subjects.versions.full_copy import full_copy_findings
@@ -15,6 +14,7 @@ from orchestrator.subjects.versions.reports import (
     read_room_readings,
     read_urgent_reports,
 )
+from orchestrator.subjects.versions.validate import versioned_resource
 from orchestrator.text.durations import format_utc
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, NodeFacts

@@ -9,12 +9,12 @@ from collections.abc import Iterable
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.remote_command import CommandEffect, builtin_command
 from orchestrator.subjects.ransomware.records import STANDING_FILE
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.files import volume_of_disk, volume_of_mapper_name
+from orchestrator.subjects.versions.validate import versioned_resource
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Outcome, Transport
 from states.subjects.ransomware.incident import MassChange, RansomwareIncident

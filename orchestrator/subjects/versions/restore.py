@@ -8,7 +8,6 @@ from typing import Any
 
 from attrs import frozen
 
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.run.job import JobSite, RowWork, running_job
 from orchestrator.subjects.versions.copy_back import CHANGED, DELETED, FAILED
 from orchestrator.subjects.versions.node_commands import run_on_node
@@ -16,6 +15,7 @@ from orchestrator.subjects.versions.pair import VersionedPair, look_at_versions
 from orchestrator.subjects.versions.paths import PathInMount, format_time
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.take import take_version
+from orchestrator.subjects.versions.validate import versioned_resource
 from states.model.job import JobKind
 from states.subjects.versions.table import RESTORE, restore_state
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from attrs import asdict, frozen
 
-from orchestrator.config.versions import VersionsSection
+from orchestrator.subjects.versions.section import VersionsSection
 
 
 @frozen

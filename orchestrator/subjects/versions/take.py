@@ -12,7 +12,6 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 import anyio
 from attrs import Factory, define, frozen
 
-from orchestrator.config.validate_versions import versioned_resource
 from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError, failure
 from orchestrator.node.look_at_all import look_again
 from orchestrator.node_call import NodeShell, ask_each
@@ -23,6 +22,7 @@ from orchestrator.subjects.snapshots.freeze import SCRIPT as FREEZE_SCRIPT
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.reports import read_reports
 from orchestrator.subjects.versions.settings import GuardSettings
+from orchestrator.subjects.versions.validate import versioned_resource
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts

@@ -15,7 +15,7 @@ from orchestrator.subjects.versions.peer import run_on_peer
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.store import read_note, replace_file, sync_paths
 from states.model.state_table import choose_row
-from states.subjects.versions.table import TABLE, StopSigns, Writes
+from states.subjects.versions.table import WRITE_STOP, StopSigns, Writes
 
 MOST_CUT_FILES = 20
 
@@ -48,7 +48,7 @@ class WriteStop:
         self._keep_other_node_told(is_pool_full=is_pool_full)
         asked_by = self.node if is_pool_full else read_note(places.STOP_WANTED_FILE)
         for _ in Writes:  # no way passes a state twice
-            row = choose_row(TABLE, self.state, StopSigns(bool(asked_by), bool(writers.stopped_by())))
+            row = choose_row(WRITE_STOP, self.state, StopSigns(bool(asked_by), bool(writers.stopped_by())))
             if row is None:
                 break
             if row.event == "close_shares":

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from orchestrator.config.share import HIDDEN_FOLDERS
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.store import mount_points, read_note, replace_file, run, sync_paths, unescape

@@ -10,10 +10,10 @@ from functools import cache
 
 from orchestrator.config.on_node_paths import NODE_CONFIG
 from orchestrator.config.sections import Config
-from orchestrator.config.service import full_systemd_unit_name
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.fencing.arbiter_driver import join_handler
 from orchestrator.subjects.installation.archive import PackedFile, content_digest
+from orchestrator.subjects.service.section import full_systemd_unit_name
 from orchestrator.subjects.witness.section import WitnessSection
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.subjects.installation.facts import NodeLogin

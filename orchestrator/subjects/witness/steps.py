@@ -7,7 +7,7 @@ from anyio import to_thread
 from orchestrator.config import Config
 from orchestrator.drbd.step_call import OutgoingStep, StepCall
 from orchestrator.errors import StepFailedError
-from orchestrator.subjects.installation import steps
+from orchestrator.subjects.installation import steps as installation
 from orchestrator.subjects.installation.archive import PackedFile, pack
 from orchestrator.subjects.witness.files import (
     admit_script,
@@ -28,7 +28,7 @@ from states.subjects.witness.installation import END_WITNESS, ENROL, START_GUARD
 
 ADMIT_SECONDS = 60.0
 SCRIPTS = ("subjects/witness/round.sh", "subjects/witness/steps.sh")
-INSTALLING = (*steps.SCRIPTS, *SCRIPTS)
+INSTALLING = (*installation.SCRIPTS, *SCRIPTS)
 
 
 def _resources(out: OutgoingStep) -> str:
@@ -72,14 +72,14 @@ CALLS = {
     ),
     kinds.SHUT_OUT: StepCall(lambda out: [FENCE_PATH, "--shut-out", out.step.victim]),
     START_GUARD: StepCall(
-        lambda out: ["start_guard", steps.owner_words(out.config), guard_digest(out.config, out.step.node)],
+        lambda out: ["start_guard", installation.owner_words(out.config), guard_digest(out.config, out.step.node)],
         INSTALLING,
         lambda out: to_thread.run_sync(pack, guard_files(out.config, out.step.node)),
     ),
     ENROL: StepCall(
         lambda out: [
             "enrol",
-            steps.owner_words(out.config),
+            installation.owner_words(out.config),
             enrolment_digest(out.config, logins_digest(node_logins(out.sender.facts))),
         ],
         INSTALLING,

@@ -33,7 +33,6 @@ from attrs import evolve
 
 from orchestrator.advice_output import add_config_flag_to_commands
 from orchestrator.config import Config
-from orchestrator.config.supervise import UNREAD_PREFIX
 from orchestrator.names.resolve import resolve_host
 from orchestrator.supervisor.listeners.alerts import (
     LIMIT,
@@ -46,7 +45,7 @@ from orchestrator.supervisor.listeners.alerts import (
     format_iso_time,
 )
 from orchestrator.supervisor.listeners.subprocess_with_timeout import run_local_program
-from orchestrator.text.redact import redact_secrets
+from orchestrator.text.redact import UNREAD_PREFIX, redact_secrets
 from orchestrator.text.sanitize import decode_and_sanitize
 from states.model.problem import Severity
 from states.watch.alert_schedule import Alert, AlertPhase

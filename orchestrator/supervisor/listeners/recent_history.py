@@ -7,8 +7,8 @@ from collections.abc import Iterable
 
 from attrs import define, field
 
-from states.subjects.history.incidents import History, history_from_records
-from states.subjects.history.records import HistoryRecord, SignOfLife
+from states.history.incidents import History, history_from_records
+from states.history.records import HistoryRecord, SignOfLife
 
 DAY_SECONDS = 86400.0
 SHOWN_SECONDS = 30 * DAY_SECONDS

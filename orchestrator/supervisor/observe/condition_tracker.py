@@ -11,7 +11,7 @@ from orchestrator.config import Config
 from orchestrator.drbd.files import MIN_PING_TIMEOUT_TENTHS
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.node.redacting_transport import SecretRedactor
-from states.subjects.history.records import Condition, Served
+from states.history.records import Condition, Served
 from states.watch.cluster_condition import (
     MAX_BACKDATE_SECONDS,
     MAX_LOOK_DELAY_SECONDS,

@@ -6,8 +6,8 @@ from __future__ import annotations
 from attrs import define, field
 
 from orchestrator.config import Config
-from orchestrator.config.service import full_systemd_unit_name
 from orchestrator.node.follow.follower_messages import NeedsLook
+from orchestrator.subjects.service.section import full_systemd_unit_name
 from states.model.facts import LayerFact, NodeFacts
 from states.model.state_enums import Layer
 

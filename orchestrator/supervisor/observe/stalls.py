@@ -7,8 +7,8 @@ from collections import deque
 from attrs import define, field
 
 from orchestrator.node.follow.follower_messages import Heartbeat
+from states.history.records import Pause, PauseCause
 from states.model.service_checks import CheckRound, CheckRoute
-from states.subjects.history.records import Pause, PauseCause
 
 STALL_SECONDS = 2.0
 """A heartbeat that is so late by the node's own clock shows a stall. A slow network does not count."""

@@ -79,6 +79,8 @@ FILE_RESTORE = (
 )
 # fmt: on
 
+JOBS = {"backup": BACKUP, "rebuild": REBUILD, "backup-restore": FILE_RESTORE}
+
 
 def rebuild_state(time: str, on_node: JobOnNode | None, targets: Sequence[RestoreTarget]) -> Rebuild:
     """Return the state of the rebuild from the backup of `time`. `on_node`: the backup or restore on a node."""

@@ -176,6 +176,8 @@ TABLE = (
 )
 # fmt: on
 
+MACHINES = {"drift": TABLE}
+
 
 def settings_state(differences: tuple[SettingDifference, ...]) -> Drift:
     """The state of a side whose kernel has these differences."""

@@ -41,3 +41,5 @@ TABLE = (
     Row("serve_again",      D.IN_SYNC,      D.DONE,         AWAITED, when=lambda plan: not plan.services, because="both nodes serve", doing="getting its clients back"),
 )
 # fmt: on
+
+JOBS = {"drill": TABLE}

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from states.model.arbiter import BY_HAND, NO_ARBITER
 from states.subjects.fencing.agents import AGENTS
-from states.subjects.fencing.arbiter import BY_HAND, NO_ARBITER
 from states.subjects.quorum.arbiter import QUORUM
 from states.subjects.witness.arbiter import WITNESS
 from states.subjects.witness.installation import next_installation_row

@@ -6,10 +6,10 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from enum import Enum
 
+from states.model.arbiter import Arbiter
 from states.model.facts import NodeFacts
 from states.model.goal import RunState, Step, WantedResource
 from states.model.remedy import Advice
-from states.subjects.fencing.arbiter import Arbiter
 
 
 class Failover(Enum):

@@ -4,10 +4,7 @@ The facts show the state of that node, the table chooses the step, and the gate 
 node goes on by the table of a side that is alone (`states.machines.degraded`).
 """
 
-# ruff: noqa: E501  # a row of the table is one line
 from __future__ import annotations
-
-from operator import attrgetter
 
 from attrs import evolve
 
@@ -32,35 +29,17 @@ from states.model.profiles import NO_STACK
 from states.model.quorum import has_quorum_and_peer_io_fails, has_quorum_without_peer
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind
 from states.model.resource_on_node import ResourceOnNode
-from states.model.state_enums import Direction, Role, TransitionTrigger
-from states.model.state_table import OnNodes, Row, choose_row
-from states.model.step_kinds import Action
+from states.model.state_enums import Direction, Role
+from states.model.state_table import choose_row
 from states.planning.move_target import refuse_failed_prerequisite, refuse_unfit_move_target
 from states.planning.stack_layers import stop_layers_on_node
 from states.planning.step_safety_gate import admit_steps, step_for_side
 from states.rules.node_reachability import evidence_node_is_running
 from states.subjects.fencing.agents import AGENTS
 from states.subjects.fencing.fencing_arbiter import Failover, FencingArbiter
-from states.subjects.fencing.steps import ASK_POWER, FENCE_PEER
-from states.subjects.witness.steps import ASK_WITNESS, SHUT_OUT
+from states.subjects.fencing.table import TABLE
 
-F, US, OTHER, UP = Failover, TransitionTrigger.US, OnNodes.OTHER, Direction.UP
-SWITCHES_OFF, SHUTS_OUT = attrgetter("switches_off"), attrgetter("shuts_out")
-
-# fmt: off
-TABLE = (
-    #   event          from             to          by  step                  on     if the arbiter
-    Row("fence_peer",  F.LOST,          F.FENCED,   US, FENCE_PEER,           OTHER, SWITCHES_OFF, because="{victim} is lost, and has to be off before {node} may serve", way=UP),
-    Row("ask_witness", F.LOST,          F.FENCED,   US, ASK_WITNESS,          OTHER, SHUTS_OUT,    because="{victim} is lost, and must be shut out before {node} may serve", way=UP),
-    Row("fence_peer",  F.STUCK,         F.FENCED,   US, FENCE_PEER,           OTHER, SWITCHES_OFF, because="{victim} cannot stop the service, and has to be off before {node} may serve", way=UP),
-    Row("force_out",   F.STUCK,         F.FENCED,   US, ASK_WITNESS,          OTHER, SHUTS_OUT,    because="{victim} serves no client, and must be shut out before {node} may serve", way=UP),
-    Row("ask_power",   F.UNSEEN,        F.FENCED,   US, ASK_POWER,            OTHER, SWITCHES_OFF, because="{node} served last, and may start alone if {victim} is off", way=UP),
-    Row("start_alone", F.UNSEEN,        F.FENCED,   US, SHUT_OUT,             OTHER, SHUTS_OUT,    because="{node} served last, so {victim} cannot serve", way=UP),
-    Row("take_over",   F.OUTVOTED,      F.REPLACED, US, Action.PROMOTE_ALONE, OnNodes.MAJORITY,    because="it has quorum and the other node cannot be seen, so the other node cannot write", way=UP),
-    Row("let_go",      F.SHUTTING_DOWN, F.LEAVING,  US, Action.DEMOTE,        OnNodes.PRIMARIES,   because="{victim} is shutting down", way=UP),
-    Row("hand_over",   F.LEAVING,       F.REPLACED, US, Action.PROMOTE,       OTHER,               because="{victim} is shutting down", way=UP),
-)
-# fmt: on
+F, UP = Failover, Direction.UP
 
 
 def _arbiter_of(wanted: WantedResource) -> FencingArbiter:

@@ -58,6 +58,8 @@ REPAIR = (
 )
 # fmt: on
 
+JOBS = {"fsck": CHECK, "fsck-repair": REPAIR}
+
 
 def serving_goal(up: Goal, facts: ClusterFacts) -> Goal:
     """Return the goal that serves again. It does without a node that is known to be off, which later copies the repair."""

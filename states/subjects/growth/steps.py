@@ -169,6 +169,8 @@ TABLE = (
 )
 # fmt: on
 
+MACHINES = {"room": TABLE}
+
 
 @frozen
 class Shortfall:

@@ -105,6 +105,8 @@ TABLE = (
 )
 # fmt: on
 
+MACHINES = {"installation": TABLE}
+
 
 def setup_state(goal: Goal, facts: ClusterFacts, name: str, found: Installation) -> Setup:
     """Return the first thing in which a node's installation differs from cluster.toml. A node without storage only

@@ -88,6 +88,8 @@ TABLE = (
 )
 # fmt: on
 
+MACHINES = {"preparation": TABLE}
+
 
 def states_to_leave(server: ServerFacts) -> list[Preparation]:
     """Return a state for each thing that a server lacks, in the table's order. The list is empty for a prepared

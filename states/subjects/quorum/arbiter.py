@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from states.subjects.fencing.arbiter import Arbiter, ArbiterWords
+from states.model.arbiter import Arbiter, ArbiterWords
 
 QUORUM = Arbiter(
     "quorum",

@@ -70,3 +70,6 @@ def classify_tie_breaker_link(side: ResourceOnNode, wanted: WantedResource) -> T
     if not links or any(link.state in IDLE for link in links):
         return T.APART
     return T.VOTING if all(link.state is ConnectionState.CONNECTED for link in links) else T.CONNECTING
+
+
+MACHINES = {"tie-breaker": TABLE}

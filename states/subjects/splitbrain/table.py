@@ -480,6 +480,8 @@ TABLE: tuple[Row, ...] = PLANNED + tuple(
     if source is not target
 )
 
+MACHINES = {"recovery": (*TABLE, *ON_REQUEST)}
+
 
 # -- the goal's cases --------------------------------------------------------------------------------------------------
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from states.health.unserved import LOCKS_WAIT, SHARE_REFUSES, WRITES_WAIT
+from states.history.records import read_step_key
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity, SideOf, worst_first
@@ -23,7 +24,6 @@ from states.model.state_enums import DiskState, Layer, Role
 from states.model.usual_errors import way_on
 from states.planning.plan import build_plan
 from states.planning.waiting_advice import advise_power_cut
-from states.subjects.history.records import read_step_key
 from states.subjects.symptoms.facts import STALL_SECONDS, BreakCause, ConnectionBreak, NodeSymptoms
 from states.subjects.symptoms.failed_step import task_if_disk_has_failed
 

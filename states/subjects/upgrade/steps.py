@@ -84,6 +84,8 @@ TABLE = (
 )
 # fmt: on
 
+MACHINES = {"upgrade": TABLE}
+
 
 def node_state(node: NodeFacts, resource: str) -> Upgrade | None:
     """None if its module and its file are those of DRBD 9. Then each volume has a state of its own."""

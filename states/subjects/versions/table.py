@@ -83,7 +83,7 @@ W = Writes
 AWAITED = TransitionTrigger.AWAITED  # the guard moves by itself, and no step is sent to it
 
 # fmt: off
-TABLE = (
+WRITE_STOP = (
     #   event           from        to          by
     Row("find_record",  W.ALLOWED,  W.STOPPING, AWAITED, when=lambda signs: signs.is_recorded),
     Row("record_stop",  W.ALLOWED,  W.STOPPING, AWAITED, when=lambda signs: signs.is_wanted),
@@ -92,3 +92,7 @@ TABLE = (
     Row("allow_writes", W.STOPPED,  W.ALLOWED,  AWAITED, when=lambda signs: not signs.is_recorded),
 )
 # fmt: on
+
+MACHINES = {"versions-guard": WRITE_STOP}
+
+JOBS = {"version": VERSION, "restore": RESTORE}

@@ -9,6 +9,7 @@ from enum import Enum
 
 from states.model.state_enums import TransitionTrigger
 from states.model.state_table import OnNodes, Row
+from states.subjects.witness import installation
 from states.subjects.witness.steps import GIVE_ROUND, JOIN_ROUND, LEAVE_ROUND, OPEN_ROUND
 
 
@@ -42,3 +43,5 @@ TABLE = (
     Row("join_round",  R.WRONG_WAIT, R.OPEN,     US, JOIN_ROUND,  PRIMARY, because=_JOIN),
 )
 # fmt: on
+
+MACHINES = {"witness": TABLE, "witness-installation": installation.TABLE}

@@ -10,8 +10,8 @@ from contextlib import contextmanager
 import pytest
 
 from fixtures.lab.containers import NAMES, SHARED
-from orchestrator.config.service import ServiceSection
 from orchestrator.subjects.connections.steps import TICKLE_SCRIPT, with_tickles
+from orchestrator.subjects.service.section import ServiceSection
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.layers.service.scripts_support import SCRIPT
 from tests.support.containers import started

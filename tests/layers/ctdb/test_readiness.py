@@ -20,6 +20,9 @@ from orchestrator.subjects.rehearsal.trials import Pace, trials_of_node
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker
 from orchestrator.transport import CommandExited
 from states.health.take_over_readiness import TakeOver
+from states.history.incident_words import describe_cause, describe_clients, incident_events
+from states.history.incidents import history_from_records
+from states.history.records import SignOfLife, record_from_json, record_to_json
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import LayerFact
 from states.model.goal import RunLedger
@@ -27,9 +30,6 @@ from states.model.running_config import RecordsOnNode
 from states.model.state_enums import Layer
 from states.planning.repair.plan import RepairPolicies
 from states.subjects.drill.plan import DrillPlan, plan_drill
-from states.subjects.history.incident_words import describe_cause, describe_clients, incident_events
-from states.subjects.history.incidents import history_from_records
-from states.subjects.history.records import SignOfLife, record_from_json, record_to_json
 from states.subjects.installation.facts import Installation, Installed
 from states.subjects.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
 from states.watch.cluster_health import judge_health

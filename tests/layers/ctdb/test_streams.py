@@ -12,8 +12,8 @@ import pytest
 
 from fixtures.lab.containers import NAMES
 from fixtures.lab.layout import GFS2_PACKAGES
-from orchestrator.config.share import NEW_PAIR_SAMBA_KEYS, SHARES_GID, SHARES_GROUP, ShareSection
 from orchestrator.config.stack_sections import SambaSection
+from orchestrator.subjects.shares.section import NEW_PAIR_SAMBA_KEYS, SHARES_GID, SHARES_GROUP, ShareSection
 from orchestrator.subjects.shares.top_folders import tend_top_folders
 from tests.layers.ctdb.pair_support import Pair, with_ctdb
 from tests.layers.shares.samba_support import Samba

@@ -12,8 +12,8 @@ import time
 import pytest
 from attrs import evolve
 
-from orchestrator.config.service import CheckSection, ServiceSection, check_section_problems
 from orchestrator.subjects.service import health_checks
+from orchestrator.subjects.service.section import CheckSection, ServiceSection, check_section_problems
 from states.model.service_checks import (
     FAILED_ROUNDS_LIMIT,
     CheckHistory,

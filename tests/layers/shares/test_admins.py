@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from orchestrator.config.share import ShareSection as Share
 from orchestrator.config.stack_sections import SambaSection
+from orchestrator.subjects.shares.section import ShareSection as Share
 from orchestrator.text.read_shell_scripts import PACKAGE
 from tests.layers.shares.samba_support import Samba
 from tests.support.containers import started

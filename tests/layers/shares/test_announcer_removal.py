@@ -9,8 +9,8 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
-from orchestrator.config.share import ShareSection
 from orchestrator.subjects.discovery import files
+from orchestrator.subjects.shares.section import ShareSection
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
 

@@ -12,9 +12,9 @@ from attrs import evolve
 from fixtures.clients import discovery
 from fixtures.lab.containers import NAMES
 from fixtures.sim.layers.service.serving import ADDRESS, WHERE, file_server_config
-from orchestrator.config.share import ShareSection
 from orchestrator.config.stack_sections import SambaSection
 from orchestrator.subjects.discovery import files
+from orchestrator.subjects.shares.section import ShareSection
 from tests.layers.ctdb.pair_support import until
 from tests.support.containers import started
 

@@ -9,7 +9,7 @@ from ipaddress import ip_interface, ip_network
 import pytest
 from attrs import evolve
 
-from orchestrator.config.share import ShareSection
+from orchestrator.subjects.shares.section import ShareSection
 from orchestrator.subjects.shares.trial import SCRIPT as TRIAL_SCRIPT
 from orchestrator.subjects.shares.trial import parse_entrance
 from orchestrator.subjects.shares.visit import Visit

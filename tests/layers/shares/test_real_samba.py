@@ -9,9 +9,9 @@ import pytest
 
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.sim.layers.stage import stack_config
-from orchestrator.config.share import ShareSection as Share
 from orchestrator.subjects.flusher.on_node.keeper import unreported_shares
 from orchestrator.subjects.samba.files import render_samba_conf
+from orchestrator.subjects.shares.section import ShareSection as Share
 from orchestrator.subjects.shares.unknown_names import ASK, calls_for_names, parse_unknown_names
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
 from tests.layers.shares.samba_support import SCRIPT, Samba

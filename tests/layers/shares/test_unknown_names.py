@@ -6,8 +6,8 @@ import anyio
 
 from fixtures.local_transport import LocalTransport
 from fixtures.sim.layers.service.serving import file_server_config
-from orchestrator.config.share import ShareSection
 from orchestrator.subjects.shares import unknown_names
+from orchestrator.subjects.shares.section import ShareSection
 
 ACCOUNTS = "user:Anna-x:70000:70000\ngroup:Anna-x:70000:\ngroup:sales-x:70001:Anna-x\ngroup:old-x:2000:Anna-x\n"
 

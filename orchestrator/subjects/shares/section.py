@@ -1,4 +1,4 @@
-"""The sections [share.NAME] of cluster.toml. `validate_shares` checks them."""
+"""The sections [share.NAME] of cluster.toml. `validate.py` checks them."""
 
 from __future__ import annotations
 

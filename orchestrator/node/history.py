@@ -13,7 +13,7 @@ from orchestrator.remote_command import Command, CommandEffect, builtin_command
 from orchestrator.run.journal import STATE, encode_line, node_supervisor_journal, parse_line_if_intact
 from orchestrator.text.sanitize import CONTROL, decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
-from states.subjects.history.records import Deed, DeedKind, HistoryRecord, SignOfLife, record_from_json, record_to_json
+from states.history.records import Deed, DeedKind, HistoryRecord, SignOfLife, record_from_json, record_to_json
 
 # The history that a supervisor keeps beside its journal, in lines like the journal's.
 #

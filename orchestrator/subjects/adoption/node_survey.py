@@ -15,7 +15,7 @@ from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.distributions import DEBIAN, Distribution, parse_os_release
 
-SCRIPT = "\n".join((look.SCRIPT, read_scripts("drbd/adopt/survey.sh"), "survey"))
+SCRIPT = "\n".join((look.SCRIPT, read_scripts("subjects/adoption/survey.sh"), "survey"))
 
 MANAGERS = {
     "pacemaker": "Pacemaker",

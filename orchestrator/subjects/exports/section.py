@@ -1,4 +1,4 @@
-"""The sections [export.NAME] of cluster.toml. `validate_exports` checks them."""
+"""The sections [export.NAME] of cluster.toml. `validate.py` checks them."""
 
 from __future__ import annotations
 

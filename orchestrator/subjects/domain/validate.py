@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from orchestrator.config.domain import OTHER_IDS, DomainSection
 from orchestrator.config.sections import Config
+from orchestrator.subjects.domain.section import OTHER_IDS, DomainSection
 from states.model.distributions import all_unit_names
 from states.subjects.domain.facts import ranges_overlap
 

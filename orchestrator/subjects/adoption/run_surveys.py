@@ -11,12 +11,16 @@ from attrs import define, field, frozen
 
 from orchestrator.config import Config
 from orchestrator.config.tolerated_mistakes import sample_password_problems
-from orchestrator.drbd.adopt.fill_config_from_nodes import complete_config_from_surveys
-from orchestrator.drbd.adopt.in_force import are_defaults_known_in_force, read_nodes_in_force
-from orchestrator.drbd.adopt.node_survey import SCRIPT, NodeSurvey, parse_node_survey
-from orchestrator.drbd.adopt.settle_defaults import refuse_copy_among_clients, settle_defaults, with_connection_defaults
 from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.node_call import call_node
+from orchestrator.subjects.adoption.fill_config_from_nodes import complete_config_from_surveys
+from orchestrator.subjects.adoption.in_force import are_defaults_known_in_force, read_nodes_in_force
+from orchestrator.subjects.adoption.node_survey import SCRIPT, NodeSurvey, parse_node_survey
+from orchestrator.subjects.adoption.settle_defaults import (
+    refuse_copy_among_clients,
+    settle_defaults,
+    with_connection_defaults,
+)
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
 from states.model.goal import RefusalKind, Refused

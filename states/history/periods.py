@@ -13,9 +13,7 @@ from itertools import groupby, pairwise, takewhile
 from attrs import evolve, frozen
 
 from states.health.data_safety import CopiesState
-from states.model.layer_names import layer_id
-from states.model.step_kinds import Action
-from states.subjects.history.records import (
+from states.history.records import (
     SIGN_ON_NODE_SECONDS,
     WRITES_WAITED,
     Condition,
@@ -25,6 +23,8 @@ from states.subjects.history.records import (
     Served,
     SignOfLife,
 )
+from states.model.layer_names import layer_id
+from states.model.step_kinds import Action
 
 STILL_WATCHING_SECONDS = 45.0
 """A watch goes on if its last sign of life is not older."""

@@ -13,10 +13,7 @@ from anyio import to_thread
 from attrs import define, field
 
 from orchestrator.config import Config
-from orchestrator.node.run_health_checks import AGE_LIMIT_SECONDS
-from orchestrator.node_call import script_output
-from orchestrator.run.journal import Journal, Record
-from orchestrator.subjects.history.file import (
+from orchestrator.node.history import (
     NodeHistoryError,
     append_history,
     append_history_on_node,
@@ -27,16 +24,16 @@ from orchestrator.subjects.history.file import (
     write_sign_of_life,
     write_sign_of_life_on_node,
 )
+from orchestrator.node.run_health_checks import AGE_LIMIT_SECONDS
+from orchestrator.node_call import script_output
+from orchestrator.run.journal import Journal, Record
 from orchestrator.subjects.service.health_checks import parse_unit_age_seconds, unit_age_script
 from orchestrator.subjects.service.unit_stops import parse_unit_stops, unit_stops_script
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker, link_timeout_seconds
 from orchestrator.transport import Transport
-from states.model.state_enums import Role
-from states.model.step_kinds import Action
-from states.planning.repair.plan import REPAIR
-from states.subjects.history.periods import start_of_open_outage
-from states.subjects.history.records import (
+from states.history.periods import start_of_open_outage
+from states.history.records import (
     SIGN_ON_NODE_SECONDS,
     Condition,
     Deed,
@@ -46,6 +43,9 @@ from states.subjects.history.records import (
     SignOfLife,
     deed_from_supervisor_journal,
 )
+from states.model.state_enums import Role
+from states.model.step_kinds import Action
+from states.planning.repair.plan import REPAIR
 from states.watch.cluster_condition import fences_of, pauses_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 

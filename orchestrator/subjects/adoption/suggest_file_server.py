@@ -14,12 +14,12 @@ from orchestrator.config import Config, NodeSection
 from orchestrator.config.sections import DLM_CONF
 from orchestrator.config.stack_sections import NAME, SambaSection
 from orchestrator.config.validate import OWNABLE_FILES
-from orchestrator.config.validate_shares import SMB_SPECIAL, why_no_share_name
-from orchestrator.drbd.adopt.generate_config import split_device_mapper_name
-from orchestrator.drbd.adopt.node_survey import NodeSurvey
 from orchestrator.layers.node_file import CorosyncConf, parse_corosync_conf
 from orchestrator.node import look
 from orchestrator.node_call import script_output
+from orchestrator.subjects.adoption.generate_config import split_device_mapper_name
+from orchestrator.subjects.adoption.node_survey import NodeSurvey
+from orchestrator.subjects.shares.validate import SMB_SPECIAL, why_no_share_name
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -29,7 +29,7 @@ from orchestrator.transport import Transport
 SCRIPT = "\n".join(
     (
         look.SCRIPT,
-        read_scripts("drbd/adopt/survey_file_server.sh"),
+        read_scripts("subjects/adoption/survey_file_server.sh"),
         f"notice={shlex.quote(GENERATED_FILE_NOTICE)}",
         shlex.join(("survey_file_server", *OWNABLE_FILES)),
     )

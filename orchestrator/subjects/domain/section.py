@@ -1,4 +1,4 @@
-"""The section [domain] of cluster.toml. `validate_domain` checks it."""
+"""The section [domain] of cluster.toml. `validate.py` checks it."""
 
 from __future__ import annotations
 

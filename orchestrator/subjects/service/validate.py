@@ -7,9 +7,14 @@ import re
 from collections.abc import Iterator
 
 from orchestrator.config.sections import Config
-from orchestrator.config.service import FILE_SYSTEMS, ServiceSection, check_section_problems, full_systemd_unit_name
 from orchestrator.config.stack_sections import LVM_NAME
 from orchestrator.config.unfit_characters import mount_path_problems
+from orchestrator.subjects.service.section import (
+    FILE_SYSTEMS,
+    ServiceSection,
+    check_section_problems,
+    full_systemd_unit_name,
+)
 from states.model.mount_point import system_folder_problems
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,29}")
@@ -18,7 +23,7 @@ MOST_INTERFACE = 15
 """Characters of a network interface's name."""
 
 
-def service_problems(config: Config) -> Iterator[str]:
+def mistakes(config: Config) -> Iterator[str]:
     """What is wrong in these sections, each as `key: what was expected`."""
     yield from (
         f"service.{name}{text}"

@@ -10,10 +10,10 @@ from itertools import chain, groupby
 from attrs import evolve, frozen
 
 from states.health.data_safety import CopiesState
+from states.history.pauses import with_pauses
+from states.history.periods import BRIDGE_SECONDS, Period, ServiceLevel, periods_from_records
+from states.history.records import Deed, DeedKind, HistoryRecord, alarm_without_age
 from states.model.problem import Severity
-from states.subjects.history.pauses import with_pauses
-from states.subjects.history.periods import BRIDGE_SECONDS, Period, ServiceLevel, periods_from_records
-from states.subjects.history.records import Deed, DeedKind, HistoryRecord, alarm_without_age
 
 EARLY_SECONDS = 5.0
 """An outage is dated by the last sign of life before it, and by another clock than the drill."""

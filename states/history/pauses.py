@@ -10,8 +10,8 @@ from itertools import takewhile
 from attrs import evolve
 
 from states.health.data_safety import CopiesState
-from states.subjects.history.periods import LOOK_AFTER_COMMAND_SECONDS, Period, ServiceLevel
-from states.subjects.history.records import Condition, HistoryRecord, Pause, PauseCause, Served
+from states.history.periods import LOOK_AFTER_COMMAND_SECONDS, Period, ServiceLevel
+from states.history.records import Condition, HistoryRecord, Pause, PauseCause, Served
 
 
 def with_pauses(periods: list[Period], records: Iterable[HistoryRecord]) -> list[Period]:

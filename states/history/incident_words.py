@@ -13,12 +13,12 @@ from attrs import frozen
 
 from states.health.data_safety import CopiesState
 from states.health.serving_summary import list_names
+from states.history.incidents import FLICKER_SECONDS, NOT_SERVED, History, Incident, IncidentKind
+from states.history.periods import Period, ServiceLevel
+from states.history.records import Condition, Deed, DeedKind, JobEnd, alarm_without_age
 from states.model.job import JobKind
 from states.model.problem import Severity
 from states.model.size_format import format_span
-from states.subjects.history.incidents import FLICKER_SECONDS, NOT_SERVED, History, Incident, IncidentKind
-from states.subjects.history.periods import Period, ServiceLevel
-from states.subjects.history.records import Condition, Deed, DeedKind, JobEnd, alarm_without_age
 
 CAUSE_SECONDS = 3.0
 """A node that is lost so soon after the beginning is the cause."""

@@ -17,15 +17,14 @@ from orchestrator.cli.journal import journals_on_this_machine
 from orchestrator.cli.moments import FORMS, MomentOption
 from orchestrator.config import Config, load
 from orchestrator.errors import ConfigError
+from orchestrator.node.history import NodeHistoryError, as_stored, read_history, read_history_on_node
 from orchestrator.node_call import ask_each
 from orchestrator.render import make_console
 from orchestrator.run.journal import JournalError, records_newest_first
-from orchestrator.subjects.history.file import NodeHistoryError, as_stored, read_history, read_history_on_node
 from orchestrator.text.wrap_text import wrap_to_width
 from orchestrator.web.history_json import history_to_json
 from orchestrator.web.report import local_time, render_report
-from states.model.job import JobKind
-from states.subjects.history.incident_words import (
+from states.history.incident_words import (
     KIND_WORDS,
     describe_cause,
     describe_past_job,
@@ -34,8 +33,9 @@ from states.subjects.history.incident_words import (
     summarize_history,
     summarize_incident,
 )
-from states.subjects.history.incidents import History, Incident, IncidentKind, history_from_records
-from states.subjects.history.records import HistoryRecord, deed_from_journal
+from states.history.incidents import History, Incident, IncidentKind, history_from_records
+from states.history.records import HistoryRecord, deed_from_journal
+from states.model.job import JobKind
 
 STYLES = {
     IncidentKind.OUTAGE: "bold red",

@@ -15,14 +15,14 @@ from attrs import evolve
 
 from orchestrator.config import Config
 from orchestrator.config.assumed_default import AssumedDefault, Safeguard
-from orchestrator.config.export import ONLY_NFS4_LINE, SUBTREE_CHECK, checks_subtree, parse_exports
 from orchestrator.config.safe_defaults import without_defaults
 from orchestrator.config.sections import FREEZE, replication_address
-from orchestrator.config.share import USUAL_ADMINS
-from orchestrator.drbd.adopt.in_force import NodeInForce, NodesInForce, ResourceInForce, endpoints_of
 from orchestrator.drbd.definitions.compare_with_config import KEYS, SECRET, VERIFY_ALG
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
+from orchestrator.subjects.adoption.in_force import NodeInForce, NodesInForce, ResourceInForce, endpoints_of
+from orchestrator.subjects.exports.section import ONLY_NFS4_LINE, SUBTREE_CHECK, checks_subtree, parse_exports
+from orchestrator.subjects.shares.section import USUAL_ADMINS
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, parse_ini_sections
 from orchestrator.text.write_toml import toml_key
 from states.model.facts import DrbdGeneration

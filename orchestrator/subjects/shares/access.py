@@ -11,9 +11,9 @@ from itertools import permutations
 
 from attrs import frozen
 
-from orchestrator.config.export import ExportSection
 from orchestrator.config.sections import Config
-from orchestrator.config.share import EVERY_USER, SHARES_GID, ShareSection
+from orchestrator.subjects.exports.section import ExportSection
+from orchestrator.subjects.shares.section import EVERY_USER, SHARES_GID, ShareSection
 
 
 class Right(IntEnum):

@@ -20,7 +20,7 @@ from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 
-SCRIPT = read_scripts("node/look.sh", "drbd/look_generation.sh", "drbd/adopt/in_force.sh")
+SCRIPT = read_scripts("node/look.sh", "drbd/look_generation.sh", "subjects/adoption/in_force.sh")
 LATER_ANSWER_SECONDS = 1.0
 """For which the other nodes are waited for, after a node that knows the pair has answered."""
 

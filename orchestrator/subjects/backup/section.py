@@ -9,8 +9,8 @@ from urllib.parse import unquote
 
 from attrs import field, frozen
 
-from orchestrator.config.supervise import TIME_OF_DAY, UNREAD_PREFIX
-from orchestrator.text.durations import DAYS
+from orchestrator.text.durations import DAYS, TIME_OF_DAY
+from orchestrator.text.redact import UNREAD_PREFIX
 
 LOGIN_IN_URL = re.compile(r"(?<=://)[^/:]*:(.*)@")
 MISREAD_REPOSITORIES = {

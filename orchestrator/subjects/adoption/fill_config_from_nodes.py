@@ -9,9 +9,9 @@ from attrs import evolve
 
 from orchestrator.config import Config, ResourceSection
 from orchestrator.config.resource_on_node import ResourcePlacement, VolumePlacement
-from orchestrator.drbd.adopt.node_survey import NodeSurvey
 from orchestrator.drbd.definitions.parse_dump import DefinedHost, DefinedResource, is_same_host_name
 from orchestrator.errors import ConfigError
+from orchestrator.subjects.adoption.node_survey import NodeSurvey
 
 SETTINGS = {
     "protocol": "protocol",

@@ -6,13 +6,13 @@ import re
 import unicodedata
 from collections.abc import Iterable, Iterator
 
-from orchestrator.config.fence import CONTROL
 from orchestrator.config.file_server import place_problems
 from orchestrator.config.sections import Config
-from orchestrator.config.share import EVERY_USER, HIDDEN_FOLDERS, ShareSection
-from orchestrator.config.share_access import admins_of, overlap_warnings
 from orchestrator.config.stack_sections import LONGEST_SERVER_NAME
 from orchestrator.config.unfit_characters import describe_unfit_character
+from orchestrator.subjects.fencing.section import CONTROL
+from orchestrator.subjects.shares.access import admins_of, overlap_warnings
+from orchestrator.subjects.shares.section import EVERY_USER, HIDDEN_FOLDERS, ShareSection
 
 
 def server_name_problems(config: Config) -> Iterator[str]:

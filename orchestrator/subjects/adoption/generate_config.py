@@ -9,15 +9,15 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from attrs import evolve, frozen
 
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection, SshSection
-from orchestrator.config.service import FILE_SYSTEMS, ServiceSection
-from orchestrator.drbd.adopt.fill_config_from_nodes import (
+from orchestrator.errors import ConfigError
+from orchestrator.subjects.adoption.fill_config_from_nodes import (
     complete_config_from_surveys,
     definitions_by_resource,
     host_matches_surveyed_node,
     hosts_by_node_name,
 )
-from orchestrator.drbd.adopt.node_survey import NodeSurvey
-from orchestrator.errors import ConfigError
+from orchestrator.subjects.adoption.node_survey import NodeSurvey
+from orchestrator.subjects.service.section import FILE_SYSTEMS, ServiceSection
 from orchestrator.text.write_toml import toml_key, toml_value
 from states.rules.other_cluster_managers import MANAGER_COMMANDS
 

@@ -7,12 +7,12 @@ import re
 from collections.abc import Iterator
 from itertools import permutations
 
-from orchestrator.config.export import ExportSection
 from orchestrator.config.file_server import place_problems
 from orchestrator.config.sections import Config
-from orchestrator.config.share import HIDDEN_FOLDERS
 from orchestrator.config.unfit_characters import describe_unfit_character
-from orchestrator.config.validate_shares import MOST_FOLDER_BYTES
+from orchestrator.subjects.exports.section import ExportSection
+from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
+from orchestrator.subjects.shares.validate import MOST_FOLDER_BYTES
 
 HOST_NAMES = re.compile(r"\*|@[\w.-]{1,253}|(?=.*[A-Za-z])[\w*?][\w*?.-]{0,252}", re.ASCII)
 OPTION = re.compile(
@@ -24,7 +24,7 @@ OPTION = re.compile(
 MOST_PATH_BYTES = 1000
 
 
-def export_problems(config: Config) -> Iterator[str]:
+def mistakes(config: Config) -> Iterator[str]:
     """Yield the mistakes in the sections [export.NAME], each as `key: what was expected`."""
     for name, export in config.export.items():
         if unfit := describe_unfit_character(name, ""):

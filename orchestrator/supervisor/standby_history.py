@@ -14,13 +14,13 @@ import anyio
 from attrs import define, field
 
 from orchestrator.config import Config
-from orchestrator.subjects.history.file import NodeHistoryError, read_history_on_node, read_sign_of_life_on_node
+from orchestrator.node.history import NodeHistoryError, read_history_on_node, read_sign_of_life_on_node
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker
 from orchestrator.transport import Transport
+from states.history.periods import BRIDGE_SECONDS
+from states.history.records import SIGN_ON_NODE_SECONDS, Condition, HistoryRecord, SignOfLife
 from states.model.problem import Severity
-from states.subjects.history.periods import BRIDGE_SECONDS
-from states.subjects.history.records import SIGN_ON_NODE_SECONDS, Condition, HistoryRecord, SignOfLife
 from states.subjects.installation.leadership import leaders_seen
 from states.watch.cluster_snapshot import ClusterSnapshot
 
