@@ -367,7 +367,7 @@ def status_to_json(
         "nodes": nodes,
         "resources": resources,
         **(moving if config.service else {}),
-        **(ready if config.service or config.filesystem else {}),
+        **(ready if config.above_drbd else {}),
         **addresses_to_json(config, facts),
         "supervisor": {"watches": watching.watched, "same_file": watching.same_file},
         "differences": [

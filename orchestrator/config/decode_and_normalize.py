@@ -45,7 +45,10 @@ def read_config_text(path: Path) -> tuple[str, str]:
 
 
 def decode_guessing_encoding(data: bytes) -> tuple[str, str]:
-    """The text of a file, and its encoding if neither a mark nor valid UTF-8 proves it."""
+    """The text of a file, and its encoding if neither a mark nor valid UTF-8 proves it.
+
+    charset_normalizer is not used, because it takes valid UTF-8 with a password such as "€aéc" for Windows-1252.
+    """
     for mark, encoding in BYTE_ORDER_MARKS:
         if data.startswith(mark):
             return data[len(mark) :].decode(encoding, errors="replace"), ""

@@ -13,16 +13,6 @@ from collections.abc import Iterator
 from orchestrator.config.sections import ResourceSection, ResyncSection, drbd_net_settings
 from states.model.connection_settings import discarding_policies
 
-NUMBERS: dict[str, tuple[int, int]] = {
-    "minor": (0, 1048575),
-    "port": (1, 65535),
-    "ping_timeout": (1, 300),
-    "connect_deadline": (1, 86400),
-    "stall_after": (1, 86400),
-    "al_extents": (67, 6433),  # the kernel lowers a higher number to what the usual activity log of 32 KiB holds
-    "max_epoch_size": (1, 20000),
-}
-RESYNC_NUMBERS = {"c_plan_ahead": (0, 300), "max_buffers": (32, 131072)}
 SIZES: dict[str, tuple[str, int, str, str]] = {
     # key            unit without a letter, its bytes   least    most
     "rate": ("KiB/s", 1024, "1K", "4G"),
@@ -51,7 +41,6 @@ ONE_SIDED = re.compile(r"discard-(local|remote|node-.*)")
 
 def resource_value_problems(section: ResourceSection) -> Iterator[str]:
     """Yield the values of a [resource.NAME] that DRBD would refuse, each as `key: what was expected`."""
-    yield from _number_problems(section, NUMBERS)
     for key, name in (("verify_alg", section.verify_alg), ("csums_alg", section.csums_alg)):
         if not re.fullmatch(r"[A-Za-z0-9_-]*", name) or len(name) > MAX_ALGORITHM_BYTES:
             yield f"{key}: the name of a hash of at most {MAX_ALGORITHM_BYTES} characters was expected, found {name!r}"
@@ -68,14 +57,8 @@ def resource_value_problems(section: ResourceSection) -> Iterator[str]:
     if section.on_no_quorum not in ("io-error", "suspend-io"):
         yield f'on_no_quorum: "io-error" or "suspend-io" was expected, found {section.on_no_quorum!r}'
     yield from _size_problems(section, BUFFER_SIZES)
-    for text in (*_number_problems(section.resync, RESYNC_NUMBERS), *_size_problems(section.resync, SIZES)):
+    for text in _size_problems(section.resync, SIZES):
         yield f"resync.{text}"
-
-
-def _number_problems(section: ResourceSection | ResyncSection, limits: dict[str, tuple[int, int]]) -> Iterator[str]:
-    for key, (low, high) in limits.items():
-        if not low <= getattr(section, key) <= high:
-            yield f"{key}: a number from {low} to {high} was expected, found {getattr(section, key)}"
 
 
 def _split_brain_policy_problems(section: ResourceSection) -> Iterator[str]:

@@ -57,7 +57,7 @@ def is_sync_unwanted(config: Config, name: str) -> bool:
 
 
 def _written_options(config: Config, name: str) -> str:
-    return (config.service.get(name) or config.filesystem[name]).options
+    return config.above_drbd[name].options
 
 
 def mount_options(config: Config, name: str) -> str:

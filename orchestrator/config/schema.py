@@ -6,6 +6,7 @@ Keys, types and defaults are those of the section classes, and the descriptions 
 from __future__ import annotations
 
 import json
+import math
 import re
 import typing
 from typing import Any
@@ -17,6 +18,7 @@ from orchestrator.config.section_introspection import (
     KeyDescription,
     describe_section,
     named_section_class,
+    range_of_key,
     section_key_types,
     time_unit_of_key,
 )
@@ -57,6 +59,9 @@ def _section_schema(kind: type[AttrsInstance]) -> dict[str, Any]:
             made = _section_schema(key_type)
         else:
             made = _key_schema(kind, name, key_type) | _description_default_and_enum(keys[name])
+            if (allowed := range_of_key(kind, name)) is not None:
+                made["minimum"] = 0 if allowed.or_zero else allowed.least
+                made |= {"maximum": allowed.most} if math.isfinite(allowed.most) else {}
             if time_unit_of_key(kind, name) and key_type in (int, float):
                 made |= {"type": [made["type"], "string"], "pattern": DURATION.pattern}
         found["properties"][name] = made

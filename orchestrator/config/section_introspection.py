@@ -7,6 +7,7 @@ import inspect
 import re
 import types
 import typing
+from collections.abc import Iterator
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
@@ -16,6 +17,8 @@ from attrs import AttrsInstance, Factory, fields, frozen, has
 
 from orchestrator.config.sections import Config
 from orchestrator.text.durations import TimeUnit
+from orchestrator.text.number_range import PORT, Range
+from orchestrator.text.write_toml import toml_value
 
 BOOLEANS = {"yes": True, "on": True, "true": True, "no": False, "off": False, "false": False}
 """How people write true and false."""
@@ -34,6 +37,27 @@ def time_unit_of_key(kind: type[AttrsInstance], key: str) -> TimeUnit | None:
     """None if the key is no length of time."""
     declared = typing.get_args(_annotated_types(kind)[key])
     return next((one for one in declared if isinstance(one, TimeUnit)), None)
+
+
+def range_of_key(kind: type[AttrsInstance], key: str) -> Range | None:
+    """None if the key is no number, or takes any."""
+    declared = typing.get_args(_annotated_types(kind)[key])
+    return next((one for one in declared if isinstance(one, Range)), None)
+
+
+def numbers_out_of_range(section: AttrsInstance, at: str = "") -> Iterator[str]:
+    """Yield the mistakes in this section and those below it, each as `key: what was expected`."""
+    kind = type(section)
+    for key in section_key_types(kind):
+        value, allowed = getattr(section, key), range_of_key(kind, key)
+        if has(type(value)):
+            yield from numbers_out_of_range(value, f"{at}{key}.")
+        elif named_section_class(section_key_types(kind)[key]) is not None:
+            for name, one in value.items():
+                yield from numbers_out_of_range(one, f"{at}{key}.{name}.")
+        elif allowed is not None and value is not None and not allowed.has(value):
+            unit = time_unit_of_key(kind, key)
+            yield f"{at}{key}: {allowed}{f' ({unit.name})' if unit else ''} was expected, found {toml_value(value)}"
 
 
 @cache
@@ -85,8 +109,8 @@ def section_classes_by_heading() -> dict[str, type[AttrsInstance]]:
 # Reads what the sections of cluster.toml say about themselves, for the schema and for
 # docs/reference/configuration.md.
 #
-# A section's docstring begins with its heading. The string below each key is "Meaning. Values: values.". A unit of
-# time comes from the key's type. Both are Markdown, with links as seen from docs/reference/configuration.md. Loading
+# A section's docstring begins with its heading. The string below each key is "Meaning. Values: values.". Its range
+# and its unit of time come from its type. Both are Markdown, with links as seen from docs/reference/configuration.md. Loading
 # a cluster.toml reads none of them.
 
 
@@ -122,7 +146,9 @@ def describe_section(kind: type[AttrsInstance]) -> SectionDescription:
             continue
         meaning, _, said = written.get(one.name, "").partition(" Values: ")
         unit = time_unit_of_key(kind, one.name)
-        values = ", ".join(filter(None, (unit.name if unit else "", said.removesuffix("."))))
+        allowed = range_of_key(kind, one.name)
+        shown = "" if allowed in (None, PORT) else str(allowed)
+        values = ", ".join(filter(None, (unit.name if unit else "", said.removesuffix("."), shown)))
         if not (meaning and values):
             raise ValueError(f'{kind.__name__}.{one.name} needs a docstring of the form "Meaning. Values: unit."')
         # attrs types a Factory as its value

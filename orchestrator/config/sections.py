@@ -34,6 +34,7 @@ from orchestrator.subjects.ups.section import UpsSection
 from orchestrator.subjects.versions.section import VersionsSection
 from orchestrator.subjects.witness.section import WitnessSection
 from orchestrator.text.durations import SECONDS, TENTHS
+from orchestrator.text.number_range import PORT, Range
 from states.model.arbiter import BY_HAND, NO_ARBITER, Arbiter
 from states.model.goal import Goal, WantedResource
 from states.model.profiles import (
@@ -96,9 +97,8 @@ class ClusterSection:
     drbd_version: int = 0
     """With 9, `up` [takes the nodes from DRBD 8.4 to DRBD 9](../guide/upkeep.md#from-drbd-84-to-drbd-9). With 0, they
     keep the DRBD that they have. Values: 0, 9."""
-    boot_timeout: Annotated[float, SECONDS] = 1800.0
-    """How long a command waits for a node that it has rebooted or switched on, shutdown and self-test included.
-    Values: 1 to 86400."""
+    boot_timeout: Annotated[float, SECONDS, Range(1, 86400)] = 1800.0
+    """How long a command waits for a node that it has rebooted or switched on, shutdown and self-test included."""
 
     @property
     def wants_drbd_9(self) -> bool:
@@ -155,7 +155,7 @@ class NodeSection:
     address_on_nodes: str = ""
     """With `on_nodes`: the address at which the other node reaches this node's sshd, on port 22. Set it if `address`
     works only on your machine. It should not be on the replication link. Values: name or address."""
-    port: int = 22
+    port: Annotated[int, PORT] = 22
     """The port of sshd. Values: TCP port."""
     legacy: bool = False
     """As in `[ssh]`, for this node only. Values: boolean."""
@@ -174,8 +174,8 @@ class ResyncSection:
     `c_fill_target`.
     """
 
-    c_plan_ahead: Annotated[int, TENTHS] = 20
-    """How far the rate controller plans ahead. 0: no controller, `rate` is fixed. Values: 0 to 300."""
+    c_plan_ahead: Annotated[int, TENTHS, Range(0, 300)] = 20
+    """How far the rate controller plans ahead. 0: no controller, `rate` is fixed."""
     rate: str = "100M"
     """`resync-rate`: the fixed rate, or the rate at which the controller starts. Values: per second, 1K to 4G."""
     c_max_rate: str = "4G"
@@ -184,9 +184,8 @@ class ResyncSection:
     """The rate while applications write. Values: per second, 0 to 4G."""
     c_fill_target: str = "1M"
     """How much resync data may be in flight. Values: 0 to 512M."""
-    max_buffers: int = 80000
-    """Buffers of the receiving node. With DRBD 8.4, each 1000 buffers allow about 20 MiB/s. Values: pages, 32 to
-    131072."""
+    max_buffers: Annotated[int, Range(32, 131072)] = 80000
+    """Buffers of the receiving node. With DRBD 8.4, each 1000 buffers allow about 20 MiB/s. Values: pages."""
     rs_discard_granularity: str = "0"
     """Zeros are discarded on the target in pieces of this size, so that a thin volume stays thin. 0: they are written.
     It takes effect when the resource is next started. Values: bytes, 0 to 1M."""
@@ -221,9 +220,9 @@ class ResourceSection:
     """The backing device on both nodes. Values: path below /dev."""
     disks: dict[str, str] = Factory(dict)
     """The backing device of a node on which it differs from `disk`. Values: table: node to path."""
-    minor: int = 0
-    """N of `/dev/drbdN`; different for each resource. Values: number."""
-    port: int = 7789
+    minor: Annotated[int, Range(0, 1048575)] = 0
+    """N of `/dev/drbdN`; different for each resource."""
+    port: Annotated[int, PORT] = 7789
     """The port for replication; different for each resource. Values: TCP port."""
     primaries: int = 2
     """How many nodes `up` makes Primary. 2 needs protocol C, and either a `[filesystem.NAME]` with fencing or
@@ -253,13 +252,13 @@ class ResourceSection:
     accept_auto_discard: bool = False
     """Required by any `after_sb_` policy except `disconnect`, because DRBD then discards data without asking.
     Values: boolean."""
-    connect_deadline: Annotated[float, SECONDS] = 60.0
+    connect_deadline: Annotated[float, SECONDS, Range(1, 86400)] = 60.0
     """How long `up` waits for the nodes to connect."""
-    stall_after: Annotated[float, SECONDS] = 60.0
+    stall_after: Annotated[float, SECONDS, Range(1, 86400)] = 60.0
     """A resync that makes no progress for this long counts as SyncStalled."""
     manage_firewall: bool = True
     """Open the [firewall](../start/access.md#firewalls-and-ports) for the other node. Values: boolean."""
-    ping_timeout: Annotated[int, TENTHS] = 5
+    ping_timeout: Annotated[int, TENTHS, Range(1, 300)] = 5
     """DRBD's `ping-timeout`. With fencing or a tie-breaker, `up` raises it to
     [at least 20](hazards.md#a-busy-machine-is-taken-for-a-dead-one)."""
     resync: ResyncSection = Factory(ResyncSection)
@@ -287,11 +286,11 @@ class ResourceSection:
     data_on: str = ""
     """The node whose disk [has data already](../start/migrating.md#replicating-a-disk-that-has-data). The key has no
     effect once the first copy has begun. Values: node name."""
-    al_extents: int = 1237
-    """The size of the activity log. A larger one makes scattered writes faster, and the resync after a crash longer.
-    Values: extents of 4 MiB, 67 to 6433."""
-    max_epoch_size: int = 2048
-    """The maximum number of writes between two barriers. Values: 1 to 20000."""
+    al_extents: Annotated[int, Range(67, 6433)] = 1237
+    """The size of the activity log. A larger one makes scattered writes faster, and the resync after a crash longer. The
+    kernel would lower a higher number to what its usual log of 32 KiB holds. Values: extents of 4 MiB."""
+    max_epoch_size: Annotated[int, Range(1, 20000)] = 2048
+    """The maximum number of writes between two barriers."""
     sndbuf_size: str = "0"
     """TCP's send buffer, from the next connection on. 0: the kernel tunes it. Values: bytes, 0 to 10M."""
     rcvbuf_size: str = "0"
@@ -579,10 +578,14 @@ class Config:
         return tuple(self.filesystem[self.file_systems_in_group_of(name)[0]].also_on)
 
     @property
+    def above_drbd(self) -> dict[str, ServiceSection | FilesystemSection]:
+        """The services, or the GFS2 file systems, by their names. Empty for a cluster that is DRBD only."""
+        return {**self.service, **self.filesystem}
+
+    @property
     def mounts(self) -> dict[str, str]:
         """The mount point of each service and file system that has one, by its name."""
-        sections: dict[str, ServiceSection | FilesystemSection] = {**self.service, **self.filesystem}
-        return {name: one.mount for name, one in sections.items() if one.mount}
+        return {name: one.mount for name, one in self.above_drbd.items() if one.mount}
 
     def mount_of(self, served: ServedFolder) -> str:
         """The mount that has a share or an export; "" if cluster.toml has no such place."""

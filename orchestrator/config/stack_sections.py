@@ -12,6 +12,7 @@ from attrs import Factory, field, frozen
 
 from orchestrator.subjects.fencing.section import FenceSection as FenceSection  # noqa: PLC0414 - it is one of these sections
 from orchestrator.text.durations import MILLISECONDS, SECONDS
+from orchestrator.text.number_range import PORT, Range
 
 NAME = re.compile(r"[a-z0-9][a-z0-9_]{0,29}")
 """A file system's name: GFS2 takes 30 characters, and it is part of device and lockspace names."""
@@ -25,14 +26,14 @@ CLUSTERINGS = ("plain", "ctdb", "none")
 class CorosyncSection:
     """[corosync]: The membership of a cluster with a `[filesystem.NAME]`."""
 
-    token: Annotated[int, MILLISECONDS] = 3000
+    token: Annotated[int, MILLISECONDS, Range(300, 60000)] = 3000
     """A node that is silent for 2.2 times this value is fenced. Raise it if
-    [your machines stall](hazards.md#a-busy-machine-is-taken-for-a-dead-one). Values: 300 to 60000."""
-    port: int = 5405
+    [your machines stall](hazards.md#a-busy-machine-is-taken-for-a-dead-one)."""
+    port: Annotated[int, PORT] = 5405
     """The port of corosync on the replication addresses. Values: UDP port."""
-    fence_delay: Annotated[float, SECONDS] = 10.0
+    fence_delay: Annotated[float, SECONDS, Range(0, 60)] = 10.0
     """How long the other nodes wait before they fence the first node with storage. They do not wait if its fence agent
-    reports that it is off. Values: 0 to 60."""
+    reports that it is off."""
 
 
 @frozen
@@ -57,14 +58,14 @@ class FilesystemSection:
     Values: such as `"20G"` or `"50%VG"`."""
     options: str = "noatime"
     """As in mount(8) and gfs2(5). Values: mount options."""
-    journal: int = 32
-    """The size of each node's journal, when the file system is made. Values: MiB, 8 to 1024."""
+    journal: Annotated[int, Range(8, 1024)] = 32
+    """The size of each node's journal, when the file system is made. Values: MiB."""
     also_on: list[str] = Factory(list)
     """[Further disks](../guide/storage.md#adding-a-disk-to-a-gfs2) of its volume group. Values: resources or volumes,
     such as `"r1"` or `"r0/1"`."""
-    cached_files: int = field(default=5000, kw_only=True)
+    cached_files: Annotated[int, Range(1000, 10**9, or_zero=True)] = field(default=5000, kw_only=True)
     """If both nodes have more than about so many of the same files in memory, one empties its caches. That [keeps
-    take-overs short](hazards.md#many-cached-files-on-gfs2). Values: 1000 to 1000000000, or 0 for no limit."""
+    take-overs short](hazards.md#many-cached-files-on-gfs2). 0: no limit."""
     write_cache: bool = field(default=False, kw_only=True)
     """Whether the disks below it may [keep their write cache on](hazards.md#gfs2-and-a-disks-write-cache). That is safe
     only if the cache outlasts a power cut, or with a UPS. Values: true, false."""
@@ -119,9 +120,9 @@ class SambaSection:
     sync_names: bool = field(default=True, kw_only=True)
     """`false`: confirmed contents stay safe, but a new, renamed or deleted name reaches the disks
     [a second or two later](../guide/shares.md#speed-instead-of-safety). That saves some flushes. Values: boolean."""
-    lost_client_seconds: Annotated[int, SECONDS] = field(default=120, kw_only=True)
+    lost_client_seconds: Annotated[int, SECONDS, Range(60, 7200, or_zero=True)] = field(default=120, kw_only=True)
     """The locks of a client that has vanished from the network end after so long. It replaces `socket options` of your
-    smb.conf. 0: that setting stays yours, and Linux waits two hours. Values: 0 or 60 to 7200."""
+    smb.conf. 0: that setting stays yours, and Linux waits two hours."""
 
     @property
     def kind(self) -> str:

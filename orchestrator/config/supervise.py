@@ -14,13 +14,13 @@ from typing import Annotated
 from attrs import Factory, field, frozen
 
 from orchestrator.text.durations import DAYS, SECONDS, TIME_OF_DAY
+from orchestrator.text.number_range import PORT, Range
 from orchestrator.text.redact import UNREAD_PREFIX
 
 POLICIES = ("repair", "observe", "off")
 """May act; only watches and tells; is left out altogether."""
 BACK_ENDS = ("", "dns", "exec", "hosts")
 DNS_NAME = r"(?=.{0,253}\Z)(([A-Za-z0-9_-]{1,63}\.)*[A-Za-z0-9_-]{1,63}\.?)?"
-MAX_SWEEP_SECONDS = 5.0
 """Seconds: followers that say nothing for twice as long are given up."""
 USUAL_VERIFY_DAYS = 30.0
 ON_NODES_LOOK_SECONDS = 90.0
@@ -46,7 +46,7 @@ class AlertsSection:
     """Sent with the machine's own sendmail. Values: mail addresses."""
     mail_from: str = "orchestrate"
     """The sender. Values: mail address."""
-    repeat: Annotated[float, SECONDS] = 14400.0
+    repeat: Annotated[float, SECONDS, Range(0)] = 14400.0
     """How often an alarm that stays is sent again. 0: once only."""
     apprise: tuple[str, ...] = field(default=(), repr=False)
     """[Chat rooms, pagers and mail servers](../guide/monitoring.md#chat-pagers-and-mail-servers), such as
@@ -55,8 +55,8 @@ class AlertsSection:
     heartbeat: str = field(default="", repr=False)
     """[Requested](../guide/monitoring.md#the-heartbeat) with GET while the cluster is watched. Never shown. Values:
     URL, a [secret](../guide/security.md#secrets-outside-clustertoml)."""
-    heartbeat_every: Annotated[float, SECONDS] = 60.0
-    """The time between two heartbeats. Values: 5 to 86400."""
+    heartbeat_every: Annotated[float, SECONDS, Range(5, 86400)] = 60.0
+    """The time between two heartbeats."""
 
     @property
     def has_channel(self) -> bool:
@@ -77,7 +77,7 @@ class NamesSection:
     """dns: the zone of the name. Values: name."""
     server: str = ""
     """dns: the zone's primary server. Values: name or address."""
-    port: int = 53
+    port: Annotated[int, PORT] = 53
     """dns: the port of `server`. Values: TCP port."""
     key_name: str = ""
     """dns: the name of the TSIG key, exactly as on the server. Empty: unsigned. Values: name."""
@@ -86,10 +86,10 @@ class NamesSection:
     update. Values: path."""
     key_algorithm: str = "hmac-sha256"
     """dns: the algorithm of the key. Values: `hmac-sha224`, `-sha256`, `-sha384`, `-sha512`, `-sha1`, `-md5`."""
-    ttl: Annotated[int, SECONDS] = 10
-    """dns: how long clients may remember an answer. Values: 0 to 86400."""
-    timeout: Annotated[float, SECONDS] = 2.0
-    """The time limit for one attempt. Values: 0.1 to 60."""
+    ttl: Annotated[int, SECONDS, Range(0, 86400)] = 10
+    """dns: how long clients may remember an answer."""
+    timeout: Annotated[float, SECONDS, Range(0.1, 60)] = 2.0
+    """The time limit for one attempt."""
     command: tuple[str, ...] = ()
     """exec: runs in the folder of cluster.toml, with the records as JSON on stdin. Values: words."""
     file: str = ""
@@ -146,19 +146,19 @@ class SuperviseSection:
     layers: dict[str, str] = Factory(dict)
     """Overrides `policy` for single [layers](layers.md), such as `samba` or `"mount data"`. Values: table: layer to
     policy."""
-    sweep: Annotated[float, SECONDS] = 1.0
-    """How often a node checks its processes, mounts and locks for changes. Values: 0.2 to 5."""
-    look_every: Annotated[float, SECONDS] = 300.0
-    """How often the full state of each node is read, even if nothing has changed. With `on_nodes`, at least every 90 s.
-    Values: from 5."""
-    flaps: int = 3
+    sweep: Annotated[float, SECONDS, Range(0.2, 5)] = 1.0
+    """How often a node checks its processes, mounts and locks for changes. With a longer time, a silent node would be
+    noticed too late."""
+    look_every: Annotated[float, SECONDS, Range(5)] = 300.0
+    """How often the full state of each node is read, even if nothing has changed. With `on_nodes`, at least every 90 s."""
+    flaps: Annotated[int, Range(1)] = 3
     """If the same repair was needed this many times within `flap_window`, the supervisor moves the service if it can.
-    Otherwise it gives up and raises `flapping`. Values: number, from 1."""
-    flap_window: Annotated[float, SECONDS] = 600.0
-    """The time within which `flaps` are counted. Values: from 1."""
-    verify_days: Annotated[float | None, DAYS] = None
+    Otherwise it gives up and raises `flapping`."""
+    flap_window: Annotated[float, SECONDS, Range(1)] = 600.0
+    """The time within which `flaps` are counted."""
+    verify_days: Annotated[float | None, DAYS, Range(0, 366)] = None
     """How often both copies of each resource are [compared](../guide/storage.md#comparing-the-copies-regularly). 0:
-    never. Not set: 30, where the policy is `repair`. Values: up to 366."""
+    never. Not set: 30, where the policy is `repair`."""
     verify_hours: str = ""
     """When such a verify may start, in the supervisor's local time. Empty: at any time. Values: such as
     `"22:00-04:00"`."""
@@ -229,19 +229,6 @@ def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resour
         not re.fullmatch(r"\S+:[0-9]{1,5}", section.listen) or int(section.listen.rpartition(":")[2]) > 65535
     ):
         yield f'supervise.listen: "ADDRESS:PORT" was expected, found {section.listen!r}'
-    for key, least in (("sweep", 0.2), ("look_every", 5.0), ("flap_window", 1.0)):
-        if getattr(section, key) < least:
-            yield f"supervise.{key}: at least {least} s was expected, found {getattr(section, key)}"
-    if section.sweep > MAX_SWEEP_SECONDS:
-        yield (
-            f"supervise.sweep: at most {MAX_SWEEP_SECONDS} s was expected, found {section.sweep}, which would notice a "
-            "silent node too late"
-        )
-    if section.flaps < 1:
-        yield (
-            f"supervise.flaps: at least 1 was expected, found {section.flaps}. To repair nothing, write policy = "
-            '"observe"'
-        )
     for word in (word for word in section.without if word not in ("alerts", "backup")):
         yield f'supervise.without: "alerts" or "backup" was expected, found {word!r}'
     if section.page.key and not section.page.certificate:
@@ -256,8 +243,6 @@ def supervise_problems(section: SuperviseSection, nodes: tuple[str, ...], resour
 def _verify_schedule_problems(section: SuperviseSection) -> list[str]:
     days = USUAL_VERIFY_DAYS if section.verify_days is None else section.verify_days
     hours, window = section.verify_hours, section.verify_window
-    if not 0 <= days <= 366:
-        return [f"supervise.verify_days: 0 to 366 days were expected, found {days:g}"]
     if hours and (window is None or window[0] == window[1]):
         return [f'supervise.verify_hours: two times like "22:00-04:00" were expected, found {hours!r}']
     if hours and days < 1:
@@ -287,8 +272,6 @@ def _alerts_problems(alerts: AlertsSection) -> Iterator[str]:
     )
     if len(alerts.apprise) > MAX_APPRISE_URLS:
         yield f"{at}.apprise: at most {MAX_APPRISE_URLS} URLs were expected, found {len(alerts.apprise)}"
-    if not 5 <= alerts.heartbeat_every <= 86400:
-        yield f"{at}.heartbeat_every: 5 to 86400 seconds were expected, found {alerts.heartbeat_every:g}"
     if alerts.webhook_secret_file and not alerts.webhook:
         yield f"{at}.webhook_secret_file: it needs a `webhook`, whose messages it signs"
     for key, addresses in (("mail_to", alerts.mail_to), ("mail_from", (alerts.mail_from,))):
@@ -297,8 +280,6 @@ def _alerts_problems(alerts: AlertsSection) -> Iterator[str]:
             for one in addresses
             if not re.fullmatch(r"[^\s-]\S*", one, re.ASCII)
         )
-    if alerts.repeat < 0:
-        yield f"{at}.repeat: 0 or more seconds were expected, found {alerts.repeat}"
 
 
 def _dns_names_section_problems(names: NamesSection, nodes: tuple[str, ...]) -> Iterator[str]:
@@ -326,9 +307,6 @@ def _dns_names_section_problems(names: NamesSection, nodes: tuple[str, ...]) -> 
         for key in ("name", "zone", "key_name")
         if not re.fullmatch(DNS_NAME, getattr(names, key))
     )
-    for key, low, high in (("port", 1, 65535), ("ttl", 0, 86400), ("timeout", 0.1, 60)):
-        if not low <= getattr(names, key) <= high:
-            yield f"{at}.{key}: a number from {low} to {high} was expected, found {getattr(names, key)}"
     if bool(names.key_name) != bool(names.key_file):
         yield f"{at}.key_file: key_name and key_file must be given together"
     for kind in ("load", "sessions"):

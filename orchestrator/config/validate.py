@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 
 from orchestrator.config.drbd_value_limits import resource_value_problems
+from orchestrator.config.section_introspection import numbers_out_of_range
 from orchestrator.config.sections import DLM_CONF, Config, ResourceSection
 from orchestrator.config.stack_sections import NO_STORAGE
 from orchestrator.config.supervise import dns_client_address_problems, supervise_problems
@@ -112,11 +113,9 @@ MOST_RESOURCES = 1000
 
 def find_config_problems(config: Config) -> list[str]:
     """Return every mistake in a configuration as `key: what was expected`, the most important first."""
-    found = [*_node_problems(config)]
+    found = [*_node_problems(config), *numbers_out_of_range(config)]
     if config.cluster.drbd_version not in (0, 9):
         found.append(f"cluster.drbd_version: 9 or 0 was expected, found {config.cluster.drbd_version}")
-    if not 1 <= config.cluster.boot_timeout <= 86400:
-        found.append(f"cluster.boot_timeout: 1 to 86400 seconds were expected, found {config.cluster.boot_timeout:g}")
     if config.cluster.wants_drbd_9 and config.cluster.uses_cman:
         found.append("cluster.drbd_version: not possible with profile rhcs, whose nodes have DRBD 8.3")
     if config.cluster.profile not in STACKS:
@@ -223,8 +222,6 @@ def _node_problems(config: Config) -> Iterator[str]:
                 f"node.{name}: node {spelt[name.lower()]} has the same name. Host names must differ in more than upper "
                 "and lower case"
             )
-        if not 1 <= node.port <= 65535:
-            yield f"node.{name}.port: a number from 1 to 65535 was expected, found {node.port}"
         wrong = _ssh_address_problem(node.address)
         if wrong:
             yield f"node.{name}.address: {wrong}, found {node.address!r}{_address_correction_hint(node.address)}"

@@ -98,7 +98,7 @@ SIZE = re.compile(r"[1-9][0-9]*[MGT]|(100|[1-9]?[0-9])%(FREE|VG)")
 def stack_problems(config: Config) -> Iterator[str]:
     """Yield the mistakes in the sections of file systems, shares, Samba, the domain and corosync, each as `key: what
     was expected`."""
-    filesystems, samba, corosync = config.filesystem, config.samba, config.corosync
+    filesystems, samba = config.filesystem, config.samba
     for name, section in filesystems.items():
         yield from (f"filesystem.{name}{text}" for text in _filesystem_problems(name, section, config))
     yield from _clashes_between_filesystems(filesystems)
@@ -114,16 +114,8 @@ def stack_problems(config: Config) -> Iterator[str]:
         if node in config.quorum_only_nodes
     )
     yield from (f"samba.serve_on: no such node: {node}" for node in samba.serve_on if node not in config.node)
-    if samba.lost_client_seconds and not 60 <= samba.lost_client_seconds <= 7200:
-        yield f"samba.lost_client_seconds: 0, or 60 to 7200, was expected, found {samba.lost_client_seconds}"
     if not re.fullmatch(r"/[A-Za-z0-9_./-]*[A-Za-z0-9_]", samba.smb_conf):
         yield f"samba.smb_conf: an absolute path was expected, found {samba.smb_conf!r}"
-    if not 0 <= corosync.fence_delay <= 60:
-        yield f"corosync.fence_delay: 0 to 60 seconds were expected, found {corosync.fence_delay:g}"
-    if not 300 <= corosync.token <= 60000:
-        yield f"corosync.token: 300 to 60000 milliseconds were expected, found {corosync.token}"
-    if not 1 <= corosync.port <= 65535:
-        yield f"corosync.port: a number from 1 to 65535 was expected, found {corosync.port}"
 
 
 def nfs_problems(config: Config) -> list[str]:
@@ -153,10 +145,6 @@ def _filesystem_problems(name: str, section: FilesystemSection, config: Config) 
         yield f".options: mount options like noatime,nodiratime were expected, found {section.options!r}"
     if harmful := harmful_gfs2_option(config, name, section.options):
         yield f".options: remove {harmful[0]}, because {harmful[1]}"
-    if section.cached_files and not 1000 <= section.cached_files <= 10**9:
-        yield f".cached_files: 1000 to {10**9}, or 0 for no limit, was expected, found {section.cached_files}"
-    if not 8 <= section.journal <= 1024:
-        yield f".journal: 8 to 1024 MiB were expected, found {section.journal}"
 
 
 def _lvm_name_problems(name: str, section: FilesystemSection) -> list[str]:

@@ -44,7 +44,7 @@ def _pauses_where_both_serve(config: Config, drbd_seconds: float) -> dict[str, f
 def losses_of_serving_nodes(config: Config, facts: ClusterFacts) -> list[Forecast]:
     """Return the forecasts that `status` shows: the loss of the first node that serves a service, or of each node where
     both serve. The list is empty if no node serves, or if a node does not answer."""
-    if not (config.service or config.filesystem):
+    if not config.above_drbd:
         return []
     forecaster = build_forecaster(config, facts)
     return [forecaster.node_dies(name) for name in forecaster.serving_nodes[: 1 if config.service else None]]

@@ -1,4 +1,5 @@
 # What the kernel says of each resource. In the same shell as node/look.sh.
+# Needs: drbd/look_definition.sh drbd/look_disk.sh drbd/look_generation.sh drbd/look_room.sh node/look.sh
 to_other() { # NAME[/VOLUME]: into $to the same for drbdadm, about the connection to the other node with a disk
 	case $1 in */*) to=${1%/*}${other:-}/${1#*/} ;; *) to=$1${other:-} ;; esac
 }

@@ -1,4 +1,5 @@
 # What the node's own drbdadm makes of its files: every resource, wherever it is written. In the same shell as look.sh.
+# Needs: node/look.sh
 look_definitions() { # NAME MINOR DISK PORT ZEROS...: the arguments of `look`
 	peers=' ' own_peer=${peer_id:-0}
 	[ $# -gt 0 ] && [ $old = no ] && have "$adm" || return 0

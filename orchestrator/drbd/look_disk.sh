@@ -1,4 +1,5 @@
 # What a backing disk is and holds, and who has it. In the same shell as look.sh, whose `first` and `have` it uses.
+# Needs: drbd/look.sh node/lease.sh node/look.sh node/look_managers.sh
 resolve() { # DISK: into $disk what it is a name of, into $sys where the kernel describes it
 	disk=$1
 	[ -L "$disk" ] && have readlink && disk=$(readlink -f "$disk")

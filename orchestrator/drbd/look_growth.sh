@@ -1,4 +1,5 @@
-# Why blocks are marked on a pair that is connected: DRBD 8.4 marks the new part of a device that has grown. After look.sh. Reads only.
+# Why blocks are marked on a pair that is connected: DRBD 8.4 marks the new part of a device that has grown. Reads only.
+# Needs: node/look.sh
 look_grown() {
 	[ "$generation$old" = 8no ] && [ -r /proc/drbd ] || return 0
 	resting=no marked=no

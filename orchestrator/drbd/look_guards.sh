@@ -1,4 +1,5 @@
-# The quorum and fencing that the kernel runs with. DRBD sends no event when they change. After look_generation.sh. Reads only.
+# The quorum and fencing that the kernel runs with. DRBD sends no event when they change. Reads only.
+# Needs: drbd/look_generation.sh
 guards_sign() { # adds to $sign
 	[ -r /proc/drbd ] || return 0 # `drbdsetup` would load the module
 	which_generation

@@ -1,6 +1,7 @@
-# Sizes below and above a DRBD device, as far as cluster.toml has a `size` or `data_on`. After look.sh and look_disk.sh.
+# Sizes below and above a DRBD device, as far as cluster.toml has a `size` or `data_on`.
 # $sized has " MINOR=KIB,NEW,VOLUME " for each such device. KIB: the wished size of its disk, or 0. NEW: yes with `data_on`.
 # VOLUME: the logical volume above it that a service mounts, or "-".
+# Needs: node/look.sh
 look_room() { # NAME MINOR DISK: at the end of `look_resource`, whose variables it reads
 	case ${sized:-} in *" $2="*) ;; *) return 0 ;; esac
 	wish=${sized##*" $2="} wish=${wish%% *}

@@ -1,4 +1,5 @@
-# What DRBD needs around it on a node: its resource file and a quiet boot. After node/look.sh and node/lease.sh.
+# What DRBD needs around it on a node: its resource file and a quiet boot.
+# Needs: node/lease.sh
 write_file() { # PATH CONTENT: whole or not at all; what was there is kept beside it
 	mkdir -p "${1%/*}" && printf '%s' "$2" >"$1.new" && sync "$1.new" || return
 	[ -e "$1" ] && { cp -p "$1" "$1.before" && sync "$1.before" || return; }

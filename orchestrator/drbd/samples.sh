@@ -1,4 +1,4 @@
-# Compares a disk that is in doubt with the other node's disk. After look_disk.sh and node/lease.sh. It writes to no disk below DRBD.
+# Compares a disk that is in doubt with the other node's disk. It writes to no disk below DRBD.
 # The superblock of a mounted file system changes all the time, so the first sample is only its type and UUID.
 read_samples() { # DISK KIB: into $sums the checksums of its head, and of 32 pieces of 64 KiB that are spread evenly over KIB
 	local piece=0 signature

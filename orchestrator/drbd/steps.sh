@@ -1,6 +1,7 @@
-# The steps on a DRBD resource, each with what must still be true, asked in the same shell right before it. After node/lease.sh.
+# The steps on a DRBD resource, each with what must still be true, asked in the same shell right before it.
 # NAME is the resource, or one of several volumes (r0/1).
 # The checks read $volumes.
+# Needs: drbd/look.sh drbd/look_disk.sh drbd/users.sh node/lease.sh node/look.sh subjects/growth/steps.sh subjects/setup/act.sh
 with_volumes() { # LINES FUNCTION ARGS...: a step on a resource with several volumes. Each line: NAME/VOLUME MINOR DISK IDENTIFIERS UNMARKED
 	local volumes="$1"; shift
 	"$@"

@@ -1,4 +1,5 @@
 # Who has a DRBD device open. Asked only where DRBD has refused to make it Secondary.
+# Needs: drbd/look_disk.sh drbd/steps.sh
 who_has() { # NAME MINOR: mounts, devices and processes, each with what ends its use
 	local mounts='' others='' users='' kind user where
 	each users_of "$@"

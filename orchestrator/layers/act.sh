@@ -1,6 +1,7 @@
 # What the steps of the layers share. A function that starts a layer ends when it is up, or says why it is not; what it says is
 # never believed, a look follows. Commands that may touch a GFS2 whose locks are stopped do so in a child whose output is a file:
 # a process in D state that holds our stdout would keep the session for ever.
+# Needs: drbd/look_disk.sh layers/look.sh node/lease.sh node/look.sh
 export LVM_SUPPRESS_FD_WARNINGS=1 # a claimed step has its lock file open
 
 # Between two tries goes twice the time that one takes, a second at most: on a small node whoever asks all the time keeps it from what

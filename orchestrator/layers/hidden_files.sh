@@ -1,4 +1,5 @@
-# What lies below a mount, for `check`. After layers/look.sh and service/look_mount.sh. Reads no file of the mount, which may be frozen.
+# What lies below a mount, for `check`. Reads no file of the mount, which may be frozen.
+# Needs: layers/look.sh node/look.sh subjects/service/look_mount.sh
 look_hidden_files() { # MOUNT
 	real_place "$1"
 	mounted_at "$place" || { look_mount_point "$1" "$place"; return; }

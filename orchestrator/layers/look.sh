@@ -1,5 +1,6 @@
 # What the looks at the layers share. In the same shell as node/look.sh. No look may hang: /proc and /sys are read with builtins, tools
 # run under `timeout`, and no file of a mounted GFS2 is ever touched (its locks may be waiting for a node to be fenced).
+# Needs: node/look.sh node/look_managers.sh
 is_number() { case $1 in ''|*[!0-9]*) return 1 ;; esac; } # dash ends the whole look at an arithmetic expression without one
 
 running() { # UNIT, whatever it is called here; the original stack has another way

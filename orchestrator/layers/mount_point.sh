@@ -1,5 +1,6 @@
-# What both layouts do with a mount point: unmount it, name who uses it, and protect it while it is empty. After layers/act.sh.
+# What both layouts do with a mount point: unmount it, name who uses it, and protect it while it is empty.
 # Only /proc is read to find the users, and no file of the mount, which may be frozen.
+# Needs: layers/act.sh
 unescaped() { case $1 in *\\*) printf '%b' "$(printf '%s' "$1" | sed 's/\\0*/\\0/g')" ;; *) printf '%s' "$1" ;; esac; } # of /proc/mounts
 
 processes_in() { # PLACE...: "PID FILE" for each file that a process has open or mapped there

@@ -1,4 +1,5 @@
 # The step of a layer that prepares something on mounted file systems. `look_prepared` reads its record, and a mount removes it.
+# Needs: layers/act.sh
 prepare_mounts() { # RECORD DIGEST MOUNT... -- FUNCTION ARGUMENT...
 	local prepared_file prepared_lines
 	prepared_file=$PREPARED_DIR/$1 prepared_lines=$2

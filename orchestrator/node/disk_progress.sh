@@ -1,4 +1,5 @@
 # Ends a script whose disks stand still. The script is the child of a `timeout` with a limit of days.
+# Needs: node/disk_counters.sh
 watch_disks() { # SECONDS SECTORS DEVICE...: they have to move so many sectors in each such period
 	end_when_disks_rest "$@" >/dev/null 2>&1 </dev/null &
 	disk_watch=$!

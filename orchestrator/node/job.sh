@@ -1,5 +1,6 @@
 # Writes the records of long jobs. NAME is that of a record's file.
 # `write_job` needs lease.sh, which no other function may have: its `trap` would reach apt.
+# Needs: node/lease.sh node/look.sh node/look_job.sh
 read_job() { # NAME, into $job_number, $job_holder and $job_text
 	job_number=0 job_holder='' job_text=''
 	[ ! -r "$JOBS_DIR/$1" ] || read -r job_number job_holder job_text <"$JOBS_DIR/$1"
@@ -51,7 +52,7 @@ begin_job_work() { # HOLDER MINOR...: ends this shell unless the rolling job is 
 	done
 }
 
-read_jobs() { # as a look does. After look.sh
+read_jobs() { # as a look does
 	say clock; first /proc/sys/kernel/random/boot_id; first /proc/uptime
 	look_jobs
 }

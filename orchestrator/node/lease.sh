@@ -1,6 +1,7 @@
 # Carrying out steps on a node. Every step prints "==step KEY UPTIME" before and "==result KEY CODE UPTIME" after itself.
 # Codes of our own: 75 not ours to do (lease lost, or this very operation was claimed before), 76 the node is no longer
 # what was looked at. Anything else is the tool's own code; none of them is believed, a look follows.
+# Needs: drbd/look_generation.sh node/look.sh
 trap '' PIPE HUP # a client that goes away must not stop a step half-way
 
 now() { read -r uptime _ </proc/uptime; }

@@ -1,4 +1,5 @@
-# What could keep DRBD's fence handler from its work. For `check`, after look.sh. Reads only.
+# What could keep DRBD's fence handler from its work. For `check`. Reads only.
+# Needs: node/look.sh
 look_fence_handler() { # ROOT
 	say limits # `drbdadm dump` leaves this setting out
 	for file in "$1/etc/drbd.conf" "$1"/etc/drbd.d/*.conf "$1"/etc/drbd.d/*.res; do

@@ -1,4 +1,5 @@
 # The records of long jobs, and whether those run. Reads only, and starts no process.
+# Needs: node/look.sh
 job_works() { # NAME: a program of the job runs here. It goes on when its command is interrupted
 	local pid="$JOB_MARKS_DIR/$1.work" start stat
 	[ -r "$pid" ] && read -r pid start <"$pid" && [ -d "/proc/$pid" ] && read -r stat <"/proc/$pid/stat" || return

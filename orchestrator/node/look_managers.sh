@@ -1,5 +1,6 @@
 # Other programs that manage DRBD resources on this node. In the same shell as look.sh, with its functions.
 # A program counts if it runs or if the next boot starts it. Its files may hold passwords: only what names DRBD is printed.
+# Needs: node/look.sh
 unit_runs() { # UNIT: a process of it is there, as systemd's own bookkeeping has it
 	for place in /sys/fs/cgroup/system.slice /sys/fs/cgroup/systemd/system.slice; do
 		[ -r "$place/$1.service/cgroup.procs" ] && read -r line <"$place/$1.service/cgroup.procs" && return 0

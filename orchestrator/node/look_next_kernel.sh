@@ -1,4 +1,5 @@
-# The installed kernels, the DRBD of each, and what the boot loader says of them. Reads only. After look.sh.
+# The installed kernels, the DRBD of each, and what the boot loader says of them. Reads only.
+# Needs: node/look.sh
 look_next_kernel() { # ROOT: "" on a node
 	read -r running <"$1/proc/sys/kernel/osrelease"
 	say running "$running"

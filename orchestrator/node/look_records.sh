@@ -1,4 +1,5 @@
-# The records of services, of peers that run without their guards, and of the last drill, verify and backup. After look.sh and look_managers.sh. Reads only.
+# The records of services, of peers that run without their guards, and of the last drill, verify and backup. Reads only.
+# Needs: layers/act.sh node/look.sh node/look_managers.sh
 look_kept() { # $named: " RESOURCE:KIND:NAME ... ", the parts that cluster.toml names. Only the others are asked whether they run
 	say kept
 	[ ! -r $DRILL_FILE ] || { printf 'drill '; first $DRILL_FILE || echo; }

@@ -1,4 +1,5 @@
-# One reading of what may limit the resync of a volume. Reads only. After look.sh.
+# One reading of what may limit the resync of a volume. Reads only.
+# Needs: drbd/look.sh drbd/look_disk.sh drbd/look_generation.sh node/look.sh
 look_resync() { # NAME MINOR DISK PORTS: a filter as `ss` takes it
 	which_generation
 	resolve "$3"

@@ -1,5 +1,6 @@
 # A unit of ours whose program and settings are in a folder. The lines above set $unit, $unit_path and $folder.
 # The unit's text has a digest of these files, and is written last.
+# Needs: node/lease.sh
 has_unit() { printf '%s' "$1" | cmp -s - "$unit_path"; } # TEXT
 
 replace_unit() { # TEXT [PATH CONTENT]...: everybody may read the files

@@ -1,4 +1,5 @@
-# Writing a node's records. After lease.sh.
+# Writing a node's records.
+# Needs: node/lease.sh subjects/drift/steps.sh
 set_record() { # PATH TEXT: an empty TEXT removes it
 	mkdir -p "${1%/*}" || return
 	if [ -z "$2" ]; then remove_record "$1"; else replace_record "$1" "$2"; fi

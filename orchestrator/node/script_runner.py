@@ -238,8 +238,7 @@ class NodeScriptRunner:
     async def fetch_boot_facts(self, node: str) -> BootFacts:
         """Fetch what a boot of this node starts, and change nothing. The facts are unread if the node does not
         answer."""
-        mounts = [one.mount for one in self.config.filesystem.values()]
-        mounts += [one.mount for one in self.config.service.values() if one.mount]
+        mounts = list(self.config.mounts.values())
         volumes = (
             volume for one in self.expected_resources(node) if one.tie != node for volume in one.labelled_volumes
         )
@@ -420,7 +419,7 @@ def _expect_zeros(side: ResourceOnNode) -> ResourceOnNode:
 
 def _probe_and_action_scripts(config: Config) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """The far-side scripts of this cluster's profile: those that look, and those that act."""
-    if not config.filesystem and not config.service:
+    if not config.above_drbd:
         return (look.SCRIPT,), (ACT_SCRIPT,)
     profile = profile_of(config)
     return (look.SCRIPT, *profile.look_scripts), (ACT_SCRIPT, *profile.act_scripts)

@@ -32,8 +32,7 @@ async def as_found_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> li
     """Both kinds, of the nodes that answer."""
     config = remote.config
     found = list(_mixed_sector_findings(config, facts))
-    mounts = {name: one.mount for name, one in config.filesystem.items()}
-    mounts |= {name: one.mount for name, one in config.service.items() if one.mount}
+    mounts = config.mounts
     calls = (shlex.join(("look_hidden_files", mount)) for mount in mounts.values())
     argv = ("sh", "-c", "\n".join((look.SCRIPT, SCRIPT, "which_generation", *calls, "say end 0")))
     outcomes = await ask_each(

@@ -225,9 +225,7 @@ def print_cluster_state(
         hint = " To try a take-over some time: orchestrate drill" if "drill" in untried and goal.on_nodes else ""
         print_wrapped(out, f"The nodes have no record of a {' or a '.join(untried)}.{hint}")
     _print_problems(config, goal, facts, out, {one.kind for one in listed}, why=why)
-    looks_after_itself = (
-        (config.service or config.filesystem) and goal.on_nodes and all(node.reachable for node in facts.nodes)
-    )
+    looks_after_itself = config.above_drbd and goal.on_nodes and all(node.reachable for node in facts.nodes)
     if looks_after_itself and build_forecaster(config, facts).is_repair_due():
         print_wrapped(out, "The supervisor does the next repair by itself. Act if this is still so in two minutes.")
 

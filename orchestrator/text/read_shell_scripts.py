@@ -39,12 +39,14 @@ NFS_REQUEST = _escaped(_nfs_null())
 
 
 PACKAGE = Path(__file__).parents[1]
+NEEDS = re.compile(r"^# Needs: (.*)\n", re.MULTILINE)
+"""With this line, a script names those whose functions it calls. A test holds it against the calls. No node gets it."""
 
 
 def read_scripts(*paths: str) -> str:
     """Join these files into one script, preceded by the variables that it uses for records, our own parts and the SMB request.
     `paths`: below `orchestrator/`."""
-    script = "\n".join((PACKAGE / path).read_text("utf-8") for path in paths)
+    script = "\n".join(NEEDS.sub("", (PACKAGE / path).read_text("utf-8")) for path in paths)
     named = set(re.findall(r"\$\{?([A-Z_]+)", script))
     known = {"RUN": RUN, "STATE": STATE, "SMB_REQUEST": f"'{SMB_REQUEST}'", **RECORD_PATHS, **PLACES}
     return "".join(f"{name}={path}\n" for name, path in known.items() if name in named) + script

@@ -9,15 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.config import load
+from orchestrator.config import ResourceSection, ResyncSection, load
 from orchestrator.config.drbd_value_limits import (
     AFTER_SPLIT,
     BUFFER_SIZES,
-    NUMBERS,
-    RESYNC_NUMBERS,
     SIZES,
     drbd_size_in_bytes,
 )
+from orchestrator.config.section_introspection import range_of_key
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import ConfigError
 from states.model.facts import DrbdGeneration
@@ -283,8 +282,9 @@ def test_the_limits_are_within_those_of_the_tools(tools: str) -> None:
         low, high, unit = theirs["resync-rate" if key == "rate" else key.replace("_", "-")]
         assert one == bytes_of[unit], key
         assert low * one <= drbd_size_in_bytes(least, one) <= drbd_size_in_bytes(most, one) <= high * one, key
-    options = {key: NUMBERS[key] for key in ("ping_timeout", "al_extents", "max_epoch_size")}
-    for key, (least, most) in (RESYNC_NUMBERS | options).items():
+    options = {key: range_of_key(ResourceSection, key) for key in ("ping_timeout", "al_extents", "max_epoch_size")}
+    options |= {key: range_of_key(ResyncSection, key) for key in ("c_plan_ahead", "max_buffers")}
+    for key, (least, most, _) in options.items():
         low, high, _ = theirs[key.replace("_", "-")]
         assert low <= least <= most <= high, key
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -11,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.text.node_records import RECORD_PATHS
+from orchestrator.text.read_shell_scripts import NEEDS
 
 HERE = Path(__file__).parents[2]
 EXCUSED = {
@@ -103,3 +105,43 @@ def test_shellcheck_finds_nothing() -> None:
         if one["code"] != 2086 or name not in UNQUOTED:
             wrong.append(f"{one['file']}:{one['line']}: SC{one['code']} {one['message']}")
     assert not wrong, "\n".join(wrong)
+
+
+PRODUCT = HERE / "orchestrator"
+WHOLE_PROGRAMS = ("subjects/fencing/handler/", "subjects/witness/handler.sh", "subjects/rhcs/fence.sh")
+"""The fence handlers are joined in one way only."""
+PARTS = {
+    name: path.read_text()
+    for path in sorted(PRODUCT.rglob("*.sh"))
+    if not (name := str(path.relative_to(PRODUCT))).startswith(WHOLE_PROGRAMS)
+}
+COMMAND = re.compile(r"(?:^|[;&|({!)]|\b(?:then|do|else|if|elif|while|until)\s)\s*(?=(\w+)(?:\s|[;)]|$))", re.MULTILINE)
+NO_COMMANDS = (
+    r"\\.",
+    r"(?:^|(?<=\s))#[^\n]*",
+    r"'[^']*'",
+    r'"(?:\\.|(?!\$\()[^"\\])*"',  # a text without a command in it
+    r"\$\(\(\(?\w+",  # arithmetic
+    r"\(\w+ [-<>*] ",
+    r"^\s*\w+(?=\))",  # a case
+)
+
+
+def functions_of(name):
+    return set(re.findall(r"^(\w+)\(\)", PARTS[name], re.MULTILINE))
+
+
+def commands_of(name):
+    return set(COMMAND.findall(re.sub("|".join(NO_COMMANDS), " _ ", PARTS[name], flags=re.DOTALL | re.MULTILINE)))
+
+
+def needs_of(name):
+    return " ".join(NEEDS.findall(PARTS[name])).split()
+
+
+@pytest.mark.parametrize("name", PARTS)
+def test_a_script_declares_the_scripts_whose_functions_it_calls(name):
+    calls = commands_of(name) & set().union(*map(functions_of, PARTS)) - functions_of(name)
+    declared = {need: functions_of(need) for need in needs_of(name)}
+    assert not calls - set().union(*declared.values())
+    assert not [need for need, functions in declared.items() if not functions & calls]

@@ -2,6 +2,7 @@
 # What begins with "==" is ours; DRBD's events begin with a time or with what happened, lines of logs with "[", those of `ip` with a number or "Deleted".
 # Arguments: HOLDER OVER SWEEP BEAT SERVICES WHO UNITS PLACES DIGEST [NAME SECONDS INPUTS SCRIPT]...
 # HOLDER "-": somebody who only looks; OVER names one that is dead. The last four are a probe (periodic_probes.py).
+# Needs: node/follow/sweep.sh
 trap '' PIPE # a write that fails tells us; children get it back
 events='' kernel='' journal='' addresses=''
 alive() { # PID: it is a child of ours (numbers come again), runs, and is not only waiting to be buried

@@ -1,6 +1,7 @@
 # What announces nothing, compared again and again with builtins alone: nothing in here forks. Each line that is said begins
 # with "==", and is said when it is not what was said last. Arguments of `sweep`: none; $services are systemd's units, or where
 # there is no systemd the names of processes; $places are where services are mounted.
+# Needs: node/look_supervisor_lock.sh
 told() { printf '==%s\n' "$*" || exit 0; } # whoever listened has gone
 
 sweep() { sweep_records; sweep_kernel; } # after `load_now`

@@ -1,4 +1,5 @@
-# What a node runs with, as far as cluster.toml may leave it out. After node/look.sh. Reads only.
+# What a node runs with, as far as cluster.toml may leave it out. Reads only.
+# Needs: drbd/look_generation.sh node/look.sh
 in_force() { # SHARES_CONF RESOURCE...
 	local name file
 	which_generation

@@ -1,4 +1,5 @@
-# What a node says of a cluster that exists already: after look.sh, with its functions. Reads only.
+# What a node says of a cluster that exists already. Reads only.
+# Needs: drbd/look_definition.sh drbd/look_generation.sh node/look.sh node/look_managers.sh
 survey() {
 	which_generation
 	look_node

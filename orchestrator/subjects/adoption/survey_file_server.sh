@@ -1,4 +1,5 @@
-# What stands on DRBD in a file server with GFS2: for `init` only. After look.sh. Reads only, and prints no password.
+# What stands on DRBD in a file server with GFS2: for `init` only. Reads only, and prints no password.
+# Needs: node/look.sh
 survey_file_server() { # FILE...: says of each whether `orchestrate` wrote it. $notice: the words that show that
 	say gfs2 # DEVICE MOUNT OPTIONS CLUSTER:NAME
 	while read -r device where type options _; do

@@ -176,7 +176,7 @@ class FileRestorePlan:
         works = {"keep_overwritten": RowWork(node, keep_present), "fetch_and_place": RowWork(node, fetch_and_place)}
         state = FileRestoreState.WOULD_OVERWRITE if self.overwrites and self.versions else FileRestoreState.READY
         job = site.new_job(JobKind.BACKUP_RESTORE, node, arguments=self.arguments)
-        resource = (config.service.get(mount) or config.filesystem[mount]).resource
+        resource = config.above_drbd[mount].resource
         async with running_job(site, job, facts, resource) as running:
             await running.follow(FILE_RESTORE, state, None, works)
         return done

@@ -211,7 +211,7 @@ def first_mount(config: Config) -> str:
 
 def resources_with_mounts(config: Config) -> list[str]:
     """Return the resources that a backup has."""
-    sections = ((config.service.get(name) or config.filesystem[name]) for name in config.mounts)
+    sections = (config.above_drbd[name] for name in config.mounts)
     return list(dict.fromkeys(section.resource for section in sections))
 
 

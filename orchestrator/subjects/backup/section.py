@@ -10,6 +10,7 @@ from urllib.parse import unquote
 from attrs import field, frozen
 
 from orchestrator.text.durations import DAYS, TIME_OF_DAY
+from orchestrator.text.number_range import Range
 from orchestrator.text.redact import UNREAD_PREFIX
 
 LOGIN_IN_URL = re.compile(r"(?<=://)[^/:]*:(.*)@")
@@ -24,13 +25,6 @@ MISREAD_REPOSITORIES = {
 }
 """restic takes a part of these for the host, the port or the folder, and its errors would then quote the password."""
 BACKUP_TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ"
-LARGEST_NUMBERS = {
-    "upload_limit": 100_000,
-    "download_limit": 100_000,
-    "trial_days": 366,
-    "trial_percent": 100,
-    "trial_gigabytes": 1_000_000,
-}
 S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
 
@@ -50,16 +44,15 @@ class BackupSection:
     at: tuple[str, ...] = ("22:00",)
     """When a backup begins each day, in the supervisor's local time. Empty: only by `orchestrate backups now`.
     Values: times such as `"22:00"`."""
-    upload_limit: float = 0.0
+    upload_limit: Annotated[float, Range(0, 100_000)] = 0.0
     """How fast a backup may send. 0: no limit. Values: Mbit/s."""
-    download_limit: float = 0.0
+    download_limit: Annotated[float, Range(0, 100_000)] = 0.0
     """How fast a trial restore may fetch. 0: as fast as `upload_limit`. Values: Mbit/s."""
-    trial_days: Annotated[float, DAYS] = 7.0
-    """How often a backup is followed by a [trial restore](../guide/backup.md#know-that-it-works). 0: never.
-    Values: up to 366."""
-    trial_percent: float = 2.0
-    """How much of the repository each trial reads. The parts take turns. Values: percent, 0 to 100."""
-    trial_gigabytes: float = 50.0
+    trial_days: Annotated[float, DAYS, Range(0, 366)] = 7.0
+    """How often a backup is followed by a [trial restore](../guide/backup.md#know-that-it-works). 0: never."""
+    trial_percent: Annotated[float, Range(0, 100)] = 2.0
+    """How much of the repository each trial reads. The parts take turns. Values: percent."""
+    trial_gigabytes: Annotated[float, Range(0, 1_000_000)] = 50.0
     """A trial reads less than `trial_percent` if that is more than this. 0: no limit. Values: GB."""
     restore: str = ""
     """The backup that `up` [restores onto a blank pair](../emergencies/fire.md) before it serves. `init --from-sheet`
@@ -98,9 +91,6 @@ class BackupSection:
             yield "backup.repository: a place outside the replicated disk was expected"
         if len(self.minutes) < len(self.at):
             yield f'backup.at: times like ["12:30", "22:00"] were expected, found {list(self.at)}'
-        for key, most in LARGEST_NUMBERS.items():
-            if not 0 <= getattr(self, key) <= most:
-                yield f"backup.{key}: a number from 0 to {most} was expected, found {getattr(self, key):g}"
         if self.restore and not re.fullmatch(BACKUP_TIME, self.restore, re.ASCII):
             yield f'backup.restore: a time like "2026-01-31T21:00:00Z" was expected, found {self.restore!r}'
 

@@ -1,4 +1,5 @@
-# The clients of Samba and NFS, and what they have open. Reads only, and every tool has a limit. After node/look.sh.
+# The clients of Samba and NFS, and what they have open. Reads only, and every tool has a limit.
+# Needs: node/look.sh
 look_smb_clients() { # SECONDS SMBSTATUS... On a standby, smbstatus would make its folders in the empty mount point.
 	grep -qs '^smbd' /proc/[0-9]*/comm || return 0
 	say smb

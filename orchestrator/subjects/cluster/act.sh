@@ -1,4 +1,5 @@
 # Starting and stopping corosync and the lock manager, and writing the cluster's key.
+# Needs: layers/act.sh layers/look.sh node/lease.sh subjects/setup/act.sh
 corosync_reads() { # FILE: the cluster's key may not be there yet, and any file is key enough to be read with
 	{ printf 'totem {\n\tkeyfile: %s\n}\n' "$1"; cat "$1"; printf '\nlogging {\n\tto_stderr: yes\n}\n'; } >"$1.test"
 	asked corosync -t -c "$1.test" || case $said in

@@ -1,4 +1,5 @@
 # What corosync and the lock manager say of the cluster, and what the kernel says of its locks.
+# Needs: layers/look.sh node/load.sh node/look.sh subjects/fencing/look.sh
 look_cluster() { # right after `look_stack`, whose list of daemons it continues
 	has_older_conf && printf 'older corosync\n'
 	if running dlm; then # it knows of quorum, too

@@ -1,5 +1,6 @@
-# What clients would notice of this node. Reads only. After node/look.sh. $replicated has the replicated mounts, one in each line.
+# What clients would notice of this node. Reads only. $replicated has the replicated mounts, one in each line.
 # This is no part of the usual look, because it reads the mounted file system.
+# Needs: node/look.sh
 look_accounts() {
 	say passwd; cut -d : -f 1,3,4 /etc/passwd # the second field can hold a hash
 	say group; cut -d : -f 1,3,4 /etc/group

@@ -1,4 +1,5 @@
-# What Samba and NFS would offer on this node, by their own programs. Changes nothing. After look.sh.
+# What Samba and NFS would offer on this node, by their own programs. Changes nothing.
+# Needs: node/look.sh subjects/comparison/look.sh
 look_offered_shares() { # SMB_CONF. One on the replicated disk cannot be read on a standby
 	local usershare
 	have testparm && [ -r "$1" ] || return 0

@@ -69,7 +69,7 @@ def what_is_served(config: Config, facts: ClusterFacts, services: Collection[str
         for node in map(facts.node, config.storage_nodes)
         if node.reachable
         and not any(side.suspended for _, side in node.sides)
-        and all(node.layer(f"mount {name}").state is not Layer.HUNG for name in (*config.service, *config.filesystem))
+        and all(node.layer(f"mount {name}").state is not Layer.HUNG for name in config.above_drbd)
     ]
     names = tuple(node.name for node in nodes)
     for name in services or config.service:
@@ -109,8 +109,7 @@ async def compare_served(transport: Transport, config: Config, served: ComparedS
 
 def replicated_mounts(config: Config) -> tuple[str, ...]:
     """Return the mount points of the services and of the shared file systems."""
-    of_services = (one.mount for one in config.service.values() if one.mount)
-    return *of_services, *(one.mount for one in config.filesystem.values())
+    return tuple(config.mounts.values())
 
 
 def _script(config: Config, served: ComparedServer, node: str) -> str:

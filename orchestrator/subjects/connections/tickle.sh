@@ -1,4 +1,5 @@
 # Starts tickle.py, which ends when the address goes. No step waits for it, and none fails because of it.
+# Needs: node/look.sh
 with_tickles() { # ADDRESS STATE-FOLDER PROGRAM FUNCTION ARGUMENT...: after this call, which adds the address
 	local tickle_address="$1" tickle_folder="$2" tickle_program="$3"
 	shift 3

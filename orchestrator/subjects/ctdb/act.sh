@@ -1,4 +1,5 @@
 # Moving the addresses off this node, and stopping ctdb.
+# Needs: layers/act.sh layers/look.sh subjects/ctdb/held_addresses.sh
 stop_addresses() { # ctdb has smbd put the clients' durable handles aside, and the other node tells the clients
 	flush_drbd_mounts
 	end_hung_ctdb || return

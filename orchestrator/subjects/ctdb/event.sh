@@ -1,4 +1,5 @@
 # What ctdb runs at its events, so that only a node whose smbd answers and that clients reach has addresses. It comes before ctdb's 10.interface.
+# Needs: subjects/ctdb/election.sh subjects/ctdb/held_addresses.sh subjects/ctdb/network.sh subjects/samba/answers.sh
 RELEASED=/run/ctdb/orchestrate.released ANSWERED=/run/ctdb/orchestrate.answered FORGOTTEN=/run/ctdb/orchestrate.forgotten
 TICKLE_SECONDS=60 # twice as long as ctdb lets the move of an address last
 handle_event() { # EVENT, and for releaseip: INTERFACE ADDRESS

@@ -1,5 +1,6 @@
 # Keeps the users and the SID when ctdb takes the place of plain Samba, and the SID when the server gets a new name.
 # The plain databases are only read.
+# Needs: layers/act.sh layers/look.sh node/lease.sh node/look.sh subjects/ctdb/look.sh
 
 # SEED, before ctdb starts. A number: that of this node in ctdb, whose databases become those of both. "other": the other node's do.
 # "-": no node's. The recovery lock exists once ctdb has databases, and these are never replaced.

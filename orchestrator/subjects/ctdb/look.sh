@@ -1,4 +1,5 @@
 # What ctdb says of itself and of its addresses.
+# Needs: layers/look.sh node/load.sh node/look.sh subjects/ctdb/held_addresses.sh
 EVENT_SCRIPT=/etc/ctdb/events/legacy/08.orchestrate.script CTDB_DATABASES=/var/lib/ctdb/persistent
 look_ctdb() { # SMB_CONF
 	[ ! -e "$EVENT_SCRIPT" ] || say ctdb-asks-smbd

@@ -1,4 +1,5 @@
-# The addresses that this node has, and those that its ctdb is to spread. After held_addresses.sh.
+# The addresses that this node has, and those that its ctdb is to spread.
+# Needs: node/look.sh subjects/ctdb/held_addresses.sh
 look_unheld() {
 	say addresses-held; held_addresses
 	say addresses-listed; [ ! -r "$PUBLIC_ADDRESSES" ] || copy "$PUBLIC_ADDRESSES"

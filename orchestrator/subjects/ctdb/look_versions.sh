@@ -1,4 +1,5 @@
 # The versions of ctdb and smbd. While nothing is installed or restarted, this starts no process.
+# Needs: node/look.sh subjects/samba/answers.sh
 look_ctdb_version() {
 	local ctdb_pid=''
 	[ ! -r /run/ctdb/ctdbd.pid ] || read -r ctdb_pid </run/ctdb/ctdbd.pid

@@ -1,4 +1,5 @@
 # `orchestrate move`. With the tunable NoIPFailback, ctdb moves an address only if its node fails. Its leader's value counts.
+# Needs: layers/act.sh layers/look.sh node/records.sh subjects/ctdb/held_addresses.sh
 record_move() { # TEXT: the emptied node, and the addresses that it had. Empty: ctdb spreads them again
 	set_record "$ADDRESSES_MOVED_FILE" "$1" || return
 	running ctdb || return 0 # the event script sets the tunable at its start

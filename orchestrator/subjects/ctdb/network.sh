@@ -3,6 +3,7 @@
 # While the nodes hear each other on that network, neither is better off. If they do not, each one finds out what it still hears, and
 # tells its partner through ctdb, which uses the replication network. A node gives up only for a healthy partner that hears more.
 # So if the switch fails, or the partner is dead, every address stays where it is.
+# Needs: subjects/ctdb/event.sh subjects/ctdb/held_addresses.sh
 NO_CARRIER=0 HEARS_NOBODY=1 HEARS_ALL=99 # the partner or the router. Each other machine counts one
 HEARING=/run/ctdb/orchestrate.hearing HEARING_DATABASE=orchestrate.tdb
 SHORTEST_WAIT_SECONDS=20 LONGEST_WAIT_SECONDS=600 # for which a node has to hear the network again before it takes addresses

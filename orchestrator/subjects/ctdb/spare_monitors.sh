@@ -1,4 +1,5 @@
 # Every event script of ctdb reads this after ctdb's own functions, with its own $0 and arguments.
+# Needs: node/lease.sh
 
 # 08.orchestrate judges the carrier. ctdb itself would take the addresses from both nodes when their switch restarts.
 interface_monitor() {

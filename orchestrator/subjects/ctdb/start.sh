@@ -1,6 +1,7 @@
 # Starting ctdb.
 # RECOVERY-LOCK SMB_CONF SEED ADDRESSES NAME NODE...: it may run already. SEED: see take_plain_state. ADDRESSES: yes if it has to move some
 # `keep_identity.sh` reads $recovery_lock, $smb_conf and $ctdb_ran.
+# Needs: layers/act.sh layers/look.sh subjects/ctdb/act.sh subjects/ctdb/keep_identity.sh subjects/ctdb/start_addresses.sh subjects/samba/act.sh subjects/samba/look.sh
 start_ctdb() {
 	local recovery_lock="$1" smb_conf="$2" seed="$3" moves_addresses="$4" ctdb_ran=''
 	shift 4

@@ -1,4 +1,5 @@
 # Giving ctdb the addresses of cluster.toml.
+# Needs: layers/act.sh subjects/ctdb/start.sh
 ADDRESSES_NOTICE='# written by orchestrate from cluster.toml'
 start_addresses() { # INTERFACE ADDRESS/PREFIX...: "-": the interface whose network the address is in
 	local listed

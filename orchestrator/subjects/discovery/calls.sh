@@ -1,5 +1,6 @@
-# Installs, removes and looks at the unit that announces the pair. After node/own_unit.sh. The lines above set $run_folder and $replaced.
+# Installs, removes and looks at the unit that announces the pair. The lines above set $run_folder and $replaced.
 # $replaced: the units of the daemons' packages. They would announce the node itself, and that of wsdd2 would start smbd on a standby.
+# Needs: node/own_unit.sh
 install_announcer() { # UNIT-TEXT [PATH CONTENT]...: prints what is still wrong
 	[ -d /run/systemd/system ] || { printf 'this node has no systemd\n'; return; }
 	if ! has_unit "$1" || ! systemctl -q is-active "$unit"; then

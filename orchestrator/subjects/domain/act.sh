@@ -1,4 +1,5 @@
 # Gives Samba the settings of a domain member, if the pair has joined.
+# Needs: layers/act.sh layers/look.sh node/lease.sh node/look.sh subjects/users/server_folder.sh
 start_domain() { # RECORD DNS-NAME ADDRESS
 	local record realm workgroup domain_ids other_ids smbd_unit
 	[ -e "$1" ] || { rm -f $DOMAIN_SETTINGS_FILE; return; }

@@ -1,5 +1,6 @@
-# All that asks a domain controller. Only `check` and `domain join` send it. After node/look.sh, subjects/setup/look.sh and subjects/domain/act.sh.
+# All that asks a domain controller. Only `check` and `domain join` send it.
 # Sets $membership, $smb_conf, $realm, $server_name, $dns_name and the folder $scratch for the calls that follow.
+# Needs: node/lease.sh node/look.sh subjects/domain/act.sh subjects/setup/look.sh
 use_domain() { # RECORD SMB_CONF REALM SERVER DNS-NAME
 	membership=$1 smb_conf=$2 realm=$3 server_name=$4 dns_name=$5
 	scratch=$(mktemp -d /run/orchestrate.XXXXXX) || exit

@@ -1,4 +1,5 @@
-# Steps that bring what runs to what is wished. After node/look.sh and node/lease.sh.
+# Steps that bring what runs to what is wished.
+# Needs: drbd/steps.sh node/look.sh
 in_turn() { # LINES: each line is a call, and its words have no blanks. The first one that fails ends it
 	local first_word more_words
 	while read -r first_word more_words; do

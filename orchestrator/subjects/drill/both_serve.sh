@@ -1,4 +1,5 @@
-# The parts of a take-over where both nodes serve. After drill.sh and answers.sh.
+# The parts of a take-over where both nodes serve.
+# Needs: node/look.sh subjects/samba/answers.sh
 recovered_parts() { # KIND NAME ...: as running_parts. One call can wait for long, so a line ends with the age of its answer, in 1/100 s
 	local found='' kind name seen uptime
 	first /proc/sys/kernel/random/boot_id

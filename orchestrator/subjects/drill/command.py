@@ -68,7 +68,7 @@ def drill(obj: dict[str, Path | None], service: str | None, node: str | None, ye
     if service and node:
         raise click.UsageError("give either SERVICE or --node")
     config = read_config(obj)
-    if not (config.service or config.filesystem):
+    if not config.above_drbd:
         raise ConfigError(
             f"{config.path} has no [service.NAME] and no [filesystem.NAME], so there is no take-over to rehearse.\n"
             "  To see what each fault would do: orchestrate check"

@@ -1,4 +1,5 @@
-# What a drill does on a node. After look.sh, look_records.sh, lease.sh and records.sh.
+# What a drill does on a node.
+# Needs: node/lease.sh node/look.sh node/look_records.sh node/records.sh
 UNITS=/etc/systemd/system HOLD=orchestrate-drill.service
 
 keep_drill() { # LINE

@@ -1,4 +1,5 @@
-# Makes the folders of the exports, and tells the NFS server what has changed. After shares/folders.sh.
+# Makes the folders of the exports, and tells the NFS server what has changed.
+# Needs: layers/act.sh node/lease.sh subjects/exports/look.sh subjects/shares/folders.sh
 
 # VERSION ADDRESS [NAME MOUNT PATH open|leave]...: VERSION stands for the exports, so that the call changes with them. ADDRESS: the server
 # runs where that is, or always for "-". A folder that cannot be made holds back neither the others nor a withdrawn right.

@@ -1,5 +1,6 @@
 # Whether the NFS server runs where its address is, and records its clients.
 # A stop can hang in the kernel until the next boot, and then so does whatever reads the server's files in /proc.
+# Needs: node/look.sh node/look_managers.sh
 NFS_STOP_SECONDS=60
 nfsd_is_stopping() {
 	[ -r $NFS_STOPPING_FILE ] && read -r stopper stopping_since <$NFS_STOPPING_FILE &&

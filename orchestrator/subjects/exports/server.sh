@@ -1,5 +1,6 @@
 # Runs the NFS server with its lists of clients on the replicated disk, so that they reclaim their locks from the other node.
 # systemd and ctdb call it. After look.sh. The lines above it set $mount, $state, $address, $lease_seconds and $grace_seconds.
+# Needs: node/lease.sh subjects/exports/look.sh
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 NOTIFIER=orchestrate-nfs-notify
 LEASES_SETTING=/proc/sys/fs/leases-enable

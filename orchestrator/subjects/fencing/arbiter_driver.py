@@ -47,7 +47,7 @@ def join_handler(*arbiter_files: str, settings: str = "") -> str:
 
 
 def _summary(config: Config) -> str:
-    if not config.service and not config.filesystem:
+    if not config.above_drbd:
         return "none, because there is no [filesystem.NAME] and no [service.NAME]"
     if missing := [f"[node.{name}.fence]" for name in config.storage_nodes if config.node[name].fence is None]:
         return f"none, because there is no {' and no '.join(missing)}"

@@ -1,4 +1,5 @@
 # Which nodes are known to be off, and which are waited for. Called with $members, as the cluster has just listed them.
+# Needs: layers/look.sh node/look.sh
 say_last_fence() { [ ! -s $LAST_FENCE_FILE ] || { say last-fence; copy $LAST_FENCE_FILE; }; }
 
 say_off() { # $members has "node ID M " for each that is one

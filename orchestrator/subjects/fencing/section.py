@@ -9,13 +9,14 @@ from typing import Annotated
 from attrs import field, frozen
 
 from orchestrator.text.durations import SECONDS
+from orchestrator.text.number_range import Range
 
 CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 """What no line of text has; a tab may be."""
 OPTION = re.compile(r"[A-Za-z][A-Za-z0-9_-]*")
 MODES = ("agent", "manual")
 ACTIONS = ("off", "reboot")
-LONGEST_TRY_SECONDS = 300.0
+LONGEST_TRY_SECONDS = 300
 AROUND_A_TRY_SECONDS = 25.0
 """What the handler adds to a try: it reads the agent's metadata, kills an agent that does not end, and waits for the node
 to fall silent."""
@@ -60,10 +61,10 @@ class FenceDeviceSection:
     """As in `[node.NAME.fence]`. Values: a program of fence-agents."""
     options: dict[str, str] = field(factory=dict, repr=False)  # with a password in it
     """As in `[node.NAME.fence]`. Values: table: name to text."""
-    level: int = 1
-    """Lower levels are tried first. Values: 1 to 9."""
-    timeout: Annotated[float, SECONDS] = 0.0
-    """As in `[node.NAME.fence]`. Values: up to 300."""
+    level: Annotated[int, Range(1, 9)] = 1
+    """Lower levels are tried first."""
+    timeout: Annotated[float, SECONDS, Range(1, LONGEST_TRY_SECONDS, or_zero=True)] = 0.0
+    """As in `[node.NAME.fence]`."""
 
 
 @frozen
@@ -87,9 +88,9 @@ class FenceSection:
     [secret](../guide/security.md#secrets-outside-clustertoml)."""
     action: str = "off"
     """`reboot` brings the node back without you. Values: `"off"`, `"reboot"`."""
-    timeout: Annotated[float, SECONDS] = 0.0
+    timeout: Annotated[float, SECONDS, Range(1, LONGEST_TRY_SECONDS, or_zero=True)] = 0.0
     """The time limit for one attempt. 0: the agent's own limits (`delay`, `login_timeout`, `shell_timeout`,
-    `power_timeout`, `power_wait`), from its metadata and `options`, plus 10 s. Values: up to 300."""
+    `power_timeout`, `power_wait`), from its metadata and `options`, plus 10 s."""
     device: dict[str, FenceDeviceSection] = field(factory=dict)
 
     @property
@@ -175,10 +176,6 @@ def _device_problems(node: str, name: str, device: FenceDeviceSection, *, needs_
         yield f"{at}: a name of at most 30 letters a to z, digits, _ and - was expected"
     if needs_agent and not re.fullmatch(r"fence_[a-z0-9_]+", device.agent):
         yield f"{at}.agent: a program like fence_ipmilan was expected, found {device.agent!r}"
-    if device.timeout and not 1 <= device.timeout <= LONGEST_TRY_SECONDS:
-        yield f"{at}.timeout: 1 to {LONGEST_TRY_SECONDS:g} seconds were expected, found {device.timeout:g}"
-    if not 1 <= device.level <= 9:
-        yield f"{at}.level: a number from 1 to 9 was expected, found {device.level}"
     if "action" in device.options:
         yield f"{at}.options.action: write it as node.{node}.fence.action"
     yield from (

@@ -1,4 +1,5 @@
 # The rules of a node's firewall. In the same shell as node/look.sh.
+# Needs: node/look.sh node/look_managers.sh
 look_firewall() { # each line: which firewall has rules at all, then its rules. No table loaded: nothing filters
 	say firewall
 	if unit_runs firewalld; then printf 'active firewalld\n'; ip -4 route show 2>&1; fi # the routes: each interface has its zone

@@ -1,4 +1,5 @@
-# Looks at the flusher's unit, and installs it. After node/own_unit.sh.
+# Looks at the flusher's unit, and installs it.
+# Needs: node/own_unit.sh
 look_flusher() { # UNIT-TEXT: prints what is wrong, each line with its kind
 	local line
 	if [ ! -d /run/systemd/system ]; then

@@ -1,5 +1,6 @@
-# Runs the checker of a file system. After job.sh. The functions end with a line "clean", "corrected" or "damaged", and
+# Runs the checker of a file system. The functions end with a line "clean", "corrected" or "damaged", and
 # before it print the end of what the checker has said. All of that stays in $FSCK_LOG_FILE.
+# Needs: node/job.sh
 export LC_ALL=C
 
 report() { tail -n 12 "$FSCK_LOG_FILE"; printf '\n%s\n' "$1"; } # VERDICT

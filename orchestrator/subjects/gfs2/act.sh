@@ -1,4 +1,5 @@
 # Making, starting, growing and stopping a shared file system, from LVM's lock daemon to the mount.
+# Needs: drbd/look_disk.sh layers/act.sh layers/look.sh layers/mount_point.sh node/lease.sh node/look.sh subjects/cluster/act.sh subjects/gfs2/look.sh subjects/gfs2/write_cache.sh subjects/setup/act.sh
 lvm_reads() { # FILE: alone, as LVM's only configuration; in a shell of its own
 	export LVM_SYSTEM_DIR="/run/orchestrate.lvm.$$"
 	mkdir -p $LVM_SYSTEM_DIR && cp "$1" $LVM_SYSTEM_DIR/lvm.conf || return

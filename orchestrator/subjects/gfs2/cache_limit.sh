@@ -4,6 +4,7 @@
 # Each cached file of GFS2 has two locks, and the node that used the file first is their master. Since Linux 6.10, a master searches
 # all its locks once for each lock that a lost node had there (find_grant_rsb in fs/dlm/lock.c), and clients wait meanwhile.
 # So the master counts those foreign locks, and asks the other node to give them up. Linux can only drop all caches at once.
+# Needs: node/lease.sh
 POLL_SECONDS=3 LONGEST_PAUSE_SECONDS=60 ANSWER_SECONDS=20
 SLABS=/sys/kernel/slab GFS2=/sys/fs/gfs2 MOUNTS=/proc/mounts
 STEPS_PER_SECOND=20000000 # of that search

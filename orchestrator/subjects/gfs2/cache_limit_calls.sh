@@ -1,4 +1,5 @@
 # Installs and looks at the unit that runs on_node.sh. The lines above set $unit, $unit_path and $PROGRAM_PATH.
+# Needs: node/lease.sh
 install_cache_limit() { # UNIT-TEXT PROGRAM-TEXT: the unit's text has the checksum of the program, and is written last
 	[ -d /run/systemd/system ] || return 0
 	if printf '%s' "$1" | cmp -s - "$unit_path" && [ -s "$PROGRAM_PATH" ] && [ -e "${unit_path%/*}/multi-user.target.wants/$unit" ]; then

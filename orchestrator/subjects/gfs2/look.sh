@@ -1,4 +1,5 @@
 # The volume group, the logical volume and the GFS2 of a shared file system. After `say_locks`, which sets $stopped.
+# Needs: drbd/look_disk.sh layers/look.sh node/look.sh
 look_volume() { # NAME VG LV MOUNT MINOR DISK
 	active=no mounted=no mounted_as=''
 	while read -r what where type given _; do

@@ -1,4 +1,5 @@
-# Steps that make something larger or blank, and the metadata for a disk that has data. After steps.sh and look_room.sh.
+# Steps that make something larger or blank, and the metadata for a disk that has data.
+# Needs: drbd/look.sh drbd/look_disk.sh drbd/look_room.sh drbd/steps.sh node/lease.sh
 wipe_disk() { # NAME MINOR DISK KIB: wipefs opens the disk exclusively, so it also refuses one that swap or ZFS uses
 	local seen
 	kept_as "$1"

@@ -101,8 +101,7 @@ def _stop_calls(config: Config, node: str) -> Iterator[Call]:
 
 def _units_of_layers(config: Config, node: str) -> list[str]:
     stack = expected_stack(config, node)
-    mounts = [one.mount for one in config.service.values() if one.mount]
-    mounts += [one.mount for one in config.filesystem.values()]
+    mounts = list(config.mounts.values())
     named = [unit for one in config.service.values() for unit in one.units]
     daemons = (*(stack.services if stack is not None else ()), *all_unit_names("samba", "nfs"))
     return sorted({*map(full_systemd_unit_name, (*named, *daemons)), *map(mount_unit_name, mounts)})

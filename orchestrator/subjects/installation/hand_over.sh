@@ -1,4 +1,5 @@
 # What a node does before it shuts down. systemd runs it as the ExecStop of orchestrate-hand-over.service.
+# Needs: drbd/steps.sh layers/look.sh node/lease.sh node/look_supervisor_lock.sh
 OWN=/etc/orchestrate/node
 
 leave() { # NAME MINOR SERVES, for each resource. SERVES yes: the other node is to take a service over

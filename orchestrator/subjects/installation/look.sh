@@ -1,4 +1,5 @@
-# What a node has for looking after itself. After node/look.sh and look_managers.sh. It starts no process on a whole pair.
+# What a node has for looking after itself. It starts no process on a whole pair.
+# Needs: node/look.sh node/look_managers.sh
 ON_NODE=/etc/orchestrate/node
 
 look_installation() { # $on_nodes: cluster.toml asks for a supervisor on the nodes

@@ -1,5 +1,6 @@
-# Installing and removing the supervisor and the hand-over of a node. After look.sh beside it, and node/lease.sh.
+# Installing and removing the supervisor and the hand-over of a node.
 # Each part's digest is removed first and written last, so a step that was cut off is done again.
+# Needs: node/lease.sh node/look.sh subjects/installation/look.sh subjects/preparation/sudo_rule.sh
 PROGRAMS=$PROGRAM_FOLDER UNITS=/etc/systemd/system KEY_MARK=orchestrate-node
 
 note() { # NAME TEXT: a file of $ON_NODE
@@ -71,7 +72,7 @@ remove_versions() { # KEPT: the others go as soon as nothing runs from them
 
 # -- the account ---------------------------------------------------------------------------------------------------------
 
-# After preparation/sudo_rule.sh. `AllowUsers`, PAM or sudoers may keep a new account out, which only a login shows.
+# `AllowUsers`, PAM or sudoers may keep a new account out, which only a login shows.
 make_account() { # OWNER ADDRESS PORT USER yes|no: with yes, the nodes then use the login of USER if its sudo needs no password
 	local said home keys_target
 	note owner "$1" && rm -f $ON_NODE/account || return

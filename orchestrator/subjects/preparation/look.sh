@@ -1,4 +1,4 @@
-# What a blank server has, and what it lacks. After node/look.sh and subjects/setup/look.sh. Reads only.
+# What a blank server has, and what it lacks. Reads only.
 UNFINISHED=orchestrate-unfinished # the tag of a volume group whose volume is still to be made
 
 why_disk_is_used() { # DISK: prints nothing for an unused one

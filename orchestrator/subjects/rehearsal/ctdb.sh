@@ -1,4 +1,5 @@
-# The trial of what ctdb starts when the other node fails. After units.sh.
+# The trial of what ctdb starts when the other node fails.
+# Needs: subjects/rehearsal/trials.sh subjects/rehearsal/units.sh
 
 try_ctdb() {
 	local folder helper

@@ -1,4 +1,5 @@
-# What a service depends on, as lines "NAME<tab>TEXT", to be compared with the node that serves. After trials.sh.
+# What a service depends on, as lines "NAME<tab>TEXT", to be compared with the node that serves.
+# Needs: subjects/rehearsal/trials.sh subjects/service/look.sh subjects/service/look_mount.sh
 
 print_files() { # FILE...: without comments. Our own files are compared with cluster.toml, and a replicated one is the same
 	local file

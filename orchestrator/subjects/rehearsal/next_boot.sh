@@ -1,4 +1,5 @@
-# Trials of what a node needs to serve again after a boot. What runs now does not show that. After units.sh.
+# Trials of what a node needs to serve again after a boot. What runs now does not show that.
+# Needs: subjects/rehearsal/trials.sh
 
 try_modules() { # MODULE...: of $next_kernel, which is empty if the node did not tell
 	local module running_kernel how file

@@ -1,5 +1,6 @@
 # Trials of the steps of a take-over. One that fails prints why. $replicated has the services' mounts, one in each line.
 # After the scripts of these steps: see node_calls.py.
+# Needs: drbd/look_disk.sh node/lease.sh node/look.sh subjects/service/look_mount.sh subjects/shares/closed_folders.sh subjects/users/accounts.sh subjects/users/act.sh
 
 trial() { # NUMBER FUNCTION ARGUMENT...: a command or a take-over has the node for itself
 	local number="$1"

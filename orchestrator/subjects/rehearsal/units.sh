@@ -1,4 +1,5 @@
-# Trials of a service's units, which cannot really start without their data. After trials.sh.
+# Trials of a service's units, which cannot really start without their data.
+# Needs: subjects/rehearsal/trials.sh
 LEAST_MEMORY_KIB=32768
 
 try_memory() {

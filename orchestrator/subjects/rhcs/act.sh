@@ -1,4 +1,5 @@
 # Starting and stopping the layers of Fedora 14 and RHEL 6. Comes after the scripts of the modern profile, and replaces what is another thing there.
+# Needs: drbd/prepare.sh layers/act.sh layers/look.sh subjects/cluster/act.sh subjects/gfs2/look.sh subjects/rhcs/look.sh subjects/setup/act.sh
 [ -e /run ] || ln -s var/run /run # RHEL 6 has none; its boot empties /var/run
 
 service() { /sbin/service "$2" "$1"; } # start|stop NAME: nothing it says, or exits with, is believed

@@ -1,4 +1,5 @@
 # Starting and stopping smbd, and including our shares in smb.conf.
+# Needs: layers/act.sh layers/look.sh node/lease.sh subjects/samba/modules.sh subjects/setup/act.sh
 samba_reads() { # FILE [yes]: yes: it is ours, so that what Samba would only ignore is wrong, too. All it says is on stderr, but for the shares
 	asked testparm -s "$1"
 	case $?$said in

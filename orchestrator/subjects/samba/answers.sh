@@ -1,5 +1,6 @@
 # Whether smbd answers. The kernel accepts connections for an smbd that hangs. Looks, supervisors and ctdb's event script all ask this way.
 # After node/load.sh.
+# Needs: node/load.sh
 find_smbd() { # into $smbd_pid: the process that accepts connections
 	for pid_file in /run/samba/smbd.pid /run/smbd.pid; do
 		[ -r "$pid_file" ] && read -r smbd_pid <"$pid_file" && [ -r "/proc/$smbd_pid/stat" ] || continue

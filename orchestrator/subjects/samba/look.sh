@@ -1,4 +1,5 @@
 # What smbd says, and which shares lie in the shared file systems.
+# Needs: layers/look.sh node/look.sh subjects/samba/answers.sh
 look_samba() {
 	smb_port=''
 	if running smbd; then say sessions; sessions; smbd_listens || say smbd-deaf; fi

@@ -1,4 +1,5 @@
-# Adds our modules to the shares of a GFS2. After act.sh.
+# Adds our modules to the shares of a GFS2.
+# Needs: subjects/samba/act.sh subjects/samba/look.sh
 
 # SMB_CONF MOUNT...: under ctdb, each share in these mounts needs the module fileid, or the nodes lock different files. A share of ours also
 # needs the modules whose options it has. But `vfs objects` is one list, the last one written. So each share that lacks a module gets a list

@@ -1,5 +1,6 @@
 # FOLDER USER: smbd runs this as root before it lets a user into a share of private folders. If it fails, the user is refused.
 # A folder goes by the user's name and belongs to the user's number, so a new user does not get the files of a removed one of that name.
+# Needs: node/lease.sh
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
 case $2 in '' | .* | */*) exit 1 ;; esac
 cd -P "$1" && uid=$(id -u -- "$2") || exit

@@ -1,4 +1,5 @@
-# Starting and stopping the layers of a service. After node/lease.sh and layers/act.sh. The looks say what came of it.
+# Starting and stopping the layers of a service. The looks say what came of it.
+# Needs: layers/act.sh layers/look.sh layers/mount_point.sh node/look.sh node/smb_listeners.sh subjects/service/act_mount.sh subjects/service/look.sh subjects/service/look_mount.sh
 first_naps='0.02 0.02 0.02 0.02 0.02' # of `while_writing`: clients wait for a mount, which mostly takes no longer
 run_again() { local name; for name; do rm -f "$OFF_FILE.$name"; done; } # NODE...: they are not off any more
 make_file_system() { # MINOR TYPE SECTOR-BYTES: only over nothing

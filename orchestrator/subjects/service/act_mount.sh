@@ -1,6 +1,7 @@
-# A service's mount point: who else uses it, and how they are ended. After layers/mount_point.sh.
+# A service's mount point: who else uses it, and how they are ended.
 # Only /proc is read for that, and no file of the mount, which may be frozen.
 # shellcheck disable=SC2086,SC2030,SC2031 # lists are to be split; a pipeline calls functions
+# Needs: layers/act.sh layers/mount_point.sh subjects/service/look_mount.sh
 
 # The loop devices go into $loops.
 places_of() { # DEVICE, into $places: its mounts and all that is mounted below them, the last one first. Also mounts of loop devices in them

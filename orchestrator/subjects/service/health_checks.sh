@@ -1,5 +1,5 @@
 # Asks a service at its address, as a client does. Runs on the node that does not serve it, and changes nothing. Every question has a limit.
-# After node/load.sh.
+# Needs: node/load.sh
 is_there() { command -v "$1" >/dev/null 2>&1; }
 pings() { ping -q -c 1 -W 1 "$@" >/dev/null 2>&1; }
 

@@ -1,4 +1,5 @@
 # ext4 keeps all attributes of a file in one block, unless it has the feature ea_inode. Samba stores ACLs and streams as attributes.
+# Needs: node/look.sh
 lacks_large_attributes() { # DEVICE. Of its superblock: the sign of ext4, and the features extent (64) and ea_inode (1024)
 	local features
 	# shellcheck disable=SC2046 # several words

@@ -1,4 +1,5 @@
-# What a service needs, on the node that serves it and on the other one. After layers/look.sh and look_mount.sh. Reads only.
+# What a service needs, on the node that serves it and on the other one. Reads only.
+# Needs: drbd/look_disk.sh layers/look.sh node/load.sh node/look.sh node/look_managers.sh subjects/fencing/look.sh subjects/service/look_mount.sh
 
 look_serving() { # the nodes that are known to be off
 	say kernel-locks

@@ -1,5 +1,6 @@
 # A supervisor's probes of a service. Each one adds a few words to $sign, which change whenever a look would see something new.
 # After look_mount.sh.
+# Needs: subjects/service/look_mount.sh
 writable_sign() { # MOUNT HUNG-SECONDS
 	real_place "$1"
 	mounted_at "$place" || return 0

@@ -11,6 +11,7 @@ from typing import Annotated
 from attrs import Factory, evolve, frozen
 
 from orchestrator.text.durations import SECONDS
+from orchestrator.text.number_range import PORT, Range
 from states.model.profiles import (
     SERVICE,
     LayerSpec,
@@ -21,9 +22,6 @@ from states.model.running_config import ServicePart
 URL = re.compile(
     r"(?P<scheme>https?)://(?P<host>[A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(:(?P<port>[0-9]{1,5}))?(?P<path>/[!-\[\]-~]*)?"
 )
-PORTS = range(1, 65536)
-TIMEOUT_SECONDS = range(1, 121)
-GRACE_SECONDS = range(86401)
 
 
 @frozen
@@ -38,10 +36,10 @@ class CheckSection:
     commands: list[str] = Factory(list)
     """Each command has to exit with 0. It runs as root on the other node, with the address in `$ADDRESS`. Values: shell
     commands."""
-    timeout: Annotated[int, SECONDS] = 5
-    """The time limit for each answer. Values: 1 to 120."""
-    grace: Annotated[int, SECONDS] = 60
-    """How long the units may need after their start until the checks pass. Values: 0 to 86400."""
+    timeout: Annotated[int, SECONDS, Range(1, 120)] = 5
+    """The time limit for each answer."""
+    grace: Annotated[int, SECONDS, Range(0, 86400)] = 60
+    """How long the units may need after their start until the checks pass."""
     automatic: bool = True
     """Also ping the address, and test Samba and NFS if they are among the `units`. Values: boolean."""
 
@@ -56,11 +54,11 @@ def check_section_problems(section: CheckSection, address: str) -> Iterator[str]
     if section.has_explicit_checks and not address:
         yield ".check: checks are asked at the service's address, so `address` was expected, too"
     for port in section.ports:
-        if port not in PORTS:
+        if not PORT.has(port):
             yield f".check.ports: a port from 1 to 65535 was expected, found {port}"
     for url in section.urls:
         found = URL.fullmatch(url)
-        if found is None or int(found["port"] or 80) not in PORTS:
+        if found is None or not PORT.has(int(found["port"] or 80)):
             yield f'.check.urls: a URL without a user was expected, such as "http://192.0.2.50/health", found {url!r}'
     for command in section.commands:
         if not command.strip() or not command.isprintable():
@@ -68,12 +66,6 @@ def check_section_problems(section: CheckSection, address: str) -> Iterator[str]
                 '.check.commands: a command on one line was expected, such as "pg_isready -h $ADDRESS", found '
                 f"{command!r}"
             )
-    for key, seconds, allowed in (
-        ("timeout", section.timeout, TIMEOUT_SECONDS),
-        ("grace", section.grace, GRACE_SECONDS),
-    ):
-        if seconds not in allowed:
-            yield f".check.{key}: {allowed[0]} to {allowed[-1]} seconds were expected, found {seconds}"
 
 
 KINDS = ("service", "socket", "target", "timer", "mount", "path", "slice", "scope", "swap", "automount")

@@ -1,4 +1,5 @@
-# Gives a node of a service what Samba needs there. After shares/group.sh and shares/smb_conf.sh.
+# Gives a node of a service what Samba needs there.
+# Needs: layers/act.sh layers/look.sh node/look.sh subjects/samba/act.sh subjects/setup/act.sh subjects/shares/group.sh subjects/shares/smb_conf.sh
 write_samba_settings() { # SMB_CONF GROUP GID HEADS WINBIND-IS-A-UNIT [PATH MODE CONTENT]...
 	local smb_conf
 	have testparm || { printf 'Samba is not installed\n'; return 1; } # its package would find an smb.conf, and ask about it

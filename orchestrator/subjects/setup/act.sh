@@ -1,4 +1,5 @@
 # Writing the files of the layers.
+# Needs: node/lease.sh
 write_files() { # PATH MODE CONTENT...: all are on disk, whole, before the first takes its place; what was there is kept beside it
 	local paths='' folders='' folder path words
 	while [ $# -ge 3 ]; do

@@ -1,4 +1,5 @@
 # The programs, files and daemons that a node has.
+# Needs: layers/look.sh node/look.sh subjects/gfs2/look.sh
 look_stack() { # PROGRAMS UNITS: what is missing, and what runs
 	say packages
 	for tool in $1; do

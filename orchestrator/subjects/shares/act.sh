@@ -1,4 +1,5 @@
-# Makes the folders of the shares, and tells a running smbd what has changed. After group.sh and folders.sh.
+# Makes the folders of the shares, and tells a running smbd what has changed.
+# Needs: node/lease.sh subjects/samba/act.sh subjects/shares/folders.sh subjects/shares/group.sh
 
 # VERSION GROUP GID SMB_CONF MOUNTS-FOR-MODULES [NAME MOUNT PATH writable|make|private|leave]...: VERSION stands for Samba's settings, so that the call changes with them.
 # A folder that cannot be made holds back neither the others nor a withdrawn right.

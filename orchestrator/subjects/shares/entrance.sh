@@ -1,4 +1,5 @@
-# What decides whether a client gets as far as a share. After node/smb_listeners.sh.
+# What decides whether a client gets as far as a share.
+# Needs: node/smb_listeners.sh
 with_entrance() { # FOLDER SMB_CONF try_shares ARGUMENT...
 	local trial="$1" smb_conf="$2"
 	shift 2

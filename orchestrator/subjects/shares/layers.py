@@ -32,7 +32,7 @@ def apply_shares_argv(config: Config, node: str, service: str) -> Call:
 
 def tidy_stock_prefix(config: Config) -> Call:
     """To stand before a call. Nothing if the pair may rely on Debian's smb.conf, for its guests or for homes."""
-    mounts = [*(one.mount for one in config.service.values()), *(one.mount for one in config.filesystem.values())]
+    mounts = [one.mount for one in config.above_drbd.values()]
     relies = "/home" in mounts or not all(one.is_managed for one in config.share.values())
     return () if relies else ("after_tidying", config.samba.smb_conf)
 

@@ -1,4 +1,5 @@
 # Reads and writes the settings that close Samba to strangers.
+# Needs: node/lease.sh
 show_samba_settings() { # SMB_CONF OURS
 	command -v testparm >/dev/null && [ -r "$1" ] || return 0
 	echo '==effective'

@@ -1,5 +1,6 @@
 # Whether the shares open. Nobody's password is known here, so a second smbd with the node's settings lets a guest in (trial_smbd.sh).
 # Whatever touches a share's folder may wait in the kernel. It then keeps a lock, so that no second one joins it.
+# Needs: subjects/shares/closed_folders.sh
 
 # always|if-changed SCRIPT FOLDER SETTINGS VERSION SMB_CONF [NAME PATH]...: SETTINGS: the smb.conf of that smbd, whose files are in FOLDER.
 try_shares() {

@@ -1,4 +1,5 @@
-# Snapshots that a backup has left, without asking LVM. Reads only. After look.sh.
+# Snapshots that a backup has left, without asking LVM. Reads only.
+# Needs: drbd/look_disk.sh
 find_abandoned() { # SUFFIX [RESOURCE DISK]...: prints each resource that has one
 	suffix=$1; shift
 	while [ $# -ge 2 ]; do

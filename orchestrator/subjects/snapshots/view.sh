@@ -1,7 +1,8 @@
-# A backup: a short freeze on the Primary, and a snapshot below DRBD on one node. After freeze.sh, and files.sh, whose views mount it.
+# A backup: a short freeze on the Primary, and a snapshot below DRBD on one node.
 # The caller sets $resource, $token (who asks), $patience (seconds), $views: lines "KEY DISK", one for each volume,
 # and $pool_limit: the percentage at which a thin pool counts as full.
 # A guard on each node undoes everything if the caller has not renewed for $patience seconds, or if the process has ended that it was left to.
+# Needs: subjects/snapshots/freeze.sh subjects/splitbrain/files.sh
 export LVM_SUPPRESS_FD_WARNINGS=1 LC_ALL=C
 notes=$ROOM/backup-notes/$resource files=$ROOM/backup/$resource tag=orchestrate-backup-$resource
 

@@ -150,7 +150,7 @@ class SpeedTest:
 
     @property
     def _resource(self) -> str:
-        return (self.config.service.get(self.name) or self.config.filesystem[self.name]).resource
+        return self.config.above_drbd[self.name].resource
 
     def _writing_node(self) -> str:
         for node in self.facts.nodes:

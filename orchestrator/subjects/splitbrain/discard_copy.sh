@@ -1,4 +1,5 @@
-# Gives the victim of a split brain new metadata. After drbd/steps.sh.
+# Gives the victim of a split brain new metadata.
+# Needs: drbd/look_disk.sh drbd/steps.sh
 
 is_down_and_unused() { # NAME MINOR DISK
 	local seen='' holder disk sys

@@ -1,4 +1,5 @@
-# Keeping Pacemaker away from DRBD while a split brain is ended. After drbd/steps.sh.
+# Keeping Pacemaker away from DRBD while a split brain is ended.
+# Needs: drbd/steps.sh node/lease.sh
 cib_is_written() { # a look reads the file that Pacemaker writes a moment after each change
 	local newest epoch
 	while newest=$(cibadmin --query --no-children); do

@@ -1,5 +1,6 @@
-# Saving one side of a split brain: which blocks a node changed alone, and those blocks read as one stream. Comes after look.sh
+# Saving one side of a split brain: which blocks a node changed alone, and those blocks read as one stream.
 # and lease.sh. Codes: 75 somebody else is at it or the lease was lost, 76 the node is not what was looked at.
+# Needs: drbd/look.sh drbd/look_disk.sh drbd/steps.sh node/lease.sh node/look.sh
 RUN=/run/orchestrate # gone after a reboot, as it has to be, and never on a file system that we freeze
 
 # NAME[/VOLUME] PEER: what is saved, as drbdadm names it: into $device. Into $kept: for the names of our own files. PEER: the other side, if

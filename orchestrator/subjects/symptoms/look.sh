@@ -1,4 +1,5 @@
 # What the states of DRBD do not show. It needs no other script, and is no part of a look, so no take-over waits for it.
+# Needs: node/lease.sh
 heading() { printf '\n==%s\n' "$*"; }
 is_installed() { command -v "$1" >/dev/null 2>&1; }
 end_symptoms() { read -r uptime _ </proc/uptime; heading end "$uptime"; }

@@ -171,8 +171,7 @@ def _withdrawals(config: Config, node: str, lines: Sequence[Line]) -> Iterator[F
 async def _keep_new_damage(remote: NodeScriptRunner, seen: Collection[NodeSymptoms]) -> None:
     """Record damage on each node, unless the file system itself counts it, or `fsck` could not end that record."""
     config = remote.config
-    checkable = {one.resource for one in config.service.values() if one.mount}
-    checkable |= {one.resource for one in config.filesystem.values()}
+    checkable = {one.resource for one in config.above_drbd.values() if one.mount}
     met = (one for node in seen for one in node.file_systems if one.resource in checkable and not one.needs_repair)
     for found in {one.resource: one for one in met}.values():
         lacking = [one.node for one in seen if found.resource not in {kept.resource for kept in one.recorded_damage}]

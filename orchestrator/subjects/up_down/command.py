@@ -247,7 +247,7 @@ def print_run_outcome(
     if not sent and not copying and not problems and failed_check_advice(facts) is None:
         click.echo(f"Nothing to do: everything {'runs' if reached.warnings else 'is as it should be'}.")
     brief = bool(config.service or config.samba.addresses)
-    has_stack = bool(config.service or config.filesystem) and not config.cluster.uses_cman
+    has_stack = bool(config.above_drbd) and not config.cluster.uses_cman
     only_wrong = has_stack and not introduction.is_first
     print_status_and_next_step(
         config, facts, sys.stdout, brief=brief, only_wrong=only_wrong, between=introduction.lines

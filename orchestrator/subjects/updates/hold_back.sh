@@ -1,4 +1,5 @@
 # Writes and removes the settings that keep automatic updates away from the pair's daemons.
+# Needs: node/lease.sh
 
 # apt does not start with half a file. Both programs silently skip a name that ends with a tilde.
 put_settings() { # PATH TEXT

@@ -1,4 +1,5 @@
-# The steps from DRBD 8.4 to DRBD 9. After drbd/steps.sh.
+# The steps from DRBD 8.4 to DRBD 9.
+# Needs: drbd/look.sh drbd/look_disk.sh drbd/prepare.sh drbd/steps.sh node/lease.sh
 unload_module() { # the kernel refuses while it has a resource
 	[ $generation = 9 ] || [ ! -r /proc/drbd ] || rmmod drbd
 }

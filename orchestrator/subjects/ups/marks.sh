@@ -1,4 +1,5 @@
 # A stop for the UPS leaves the mark of `down`, with the words "ups BOOT_ID UPTIME". So `up` ends it, too.
+# Needs: node/lease.sh
 show_power_stop() { # prints its age in seconds, or "-" after a boot. It starts no process
 	local word booted since boot uptime
 	[ -r $TAKEN_DOWN_FILE ] && read -r word booted since <$TAKEN_DOWN_FILE && [ "$word" = ups ] || return 0

@@ -9,6 +9,7 @@ from typing import Annotated, NamedTuple
 from attrs import frozen
 
 from orchestrator.text.durations import SECONDS
+from orchestrator.text.number_range import Range
 
 NUT_PORT = 3493
 
@@ -31,7 +32,7 @@ class UpsSection:
     stop: bool = True
     """A supervisor stops the pair before the battery is low, and starts it when the power is back. `false`: it only raises
     the alarms. Values: boolean."""
-    stop_early_seconds: Annotated[int, SECONDS] = 180
+    stop_early_seconds: Annotated[int, SECONDS, Range(0)] = 180
     """The stop begins so long before the UPS would call its battery low. `0`: only when it does."""
     tolerated: tuple[str, ...] = ()
     """Words of `ups.status` that this model reports without a cause, and that are ignored. Values: such as `"BYPASS"`."""
@@ -49,8 +50,6 @@ class UpsSection:
         """Yield the mistakes in this section."""
         if self.address is None:
             yield f'ups.name: "UPS@HOST" or "UPS@HOST:PORT" was expected, found {self.name!r}'
-        if self.stop_early_seconds < 0:
-            yield f"ups.stop_early_seconds: 0 or more was expected, found {self.stop_early_seconds}"
         for word in self.tolerated:
             if word in ("OL", "OB") or word.split() != [word]:
                 yield f"ups.tolerated: one word of ups.status other than OL and OB was expected, found {word!r}"

@@ -1,4 +1,5 @@
 # Makes this node's Unix accounts from the pair's list. states/subjects/users/accounts.py describes that list.
+# Needs: node/lease.sh subjects/users/act.sh subjects/users/hiding.sh
 ACCOUNT_MARK='orchestrate user'
 
 # For awk. A name that ends in _here or _with is about this node, the others are about the list.

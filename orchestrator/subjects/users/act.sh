@@ -1,6 +1,7 @@
 # Gives Samba the pair's passwords and SID, and this node the pair's accounts.
 # Sets $server_folder, $users_folder, $samba_folder, $private_dir, $server_name, $smb_conf, $with_ctdb, $first_number, $last_number
 # and $shared_system_groups for the calls that follow. $users_folder holds only after `enter_server_folder`.
+# Needs: layers/act.sh layers/look.sh subjects/users/accounts.sh
 use_identity() { # the values of settings.identity_arguments
 	server_folder=$1 server_name=$2 smb_conf=$3 with_ctdb=$4 private_dir=$5 first_number=$6 last_number=$7 shared_system_groups=$8
 	users_folder=./users samba_folder=$1/samba

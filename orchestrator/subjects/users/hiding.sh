@@ -1,5 +1,6 @@
 # Keeps the server's folder from the owner's own shares. Its mode does not stop a share that acts as root.
 # Samba forgets a share's options with a colon when its section begins again, so they are repeated.
+# Needs: subjects/users/act.sh
 hiding_sections() { # for each share of smb.conf that has the folder in it
 	owners_smb_conf | with_smb_conf testparm --skip-logic-checks 2>/dev/null | awk -v folder="$server_folder" -v name="${server_folder##*/}" '
 	function end_section() {

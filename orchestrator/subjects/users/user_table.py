@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import csv
 import io
 import re
@@ -12,6 +11,7 @@ from datetime import date
 
 from attrs import evolve, field, frozen
 
+from orchestrator.config.decode_and_normalize import decode_guessing_encoding
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.users import exported_accounts as exported
 from orchestrator.subjects.users.valid_names import HIGHEST_NUMBER, HOW_TO_NAME, why_no_account_name, why_no_password
@@ -204,16 +204,12 @@ def _decode(data: bytes, source: str) -> tuple[str, bool]:
         raise ConfigError(f"{source} is a spreadsheet's own file\n  Save it as 'CSV UTF-8'")
     if data.startswith(b"\x1f\x8b"):
         raise ConfigError(f"{source} is an archive, as only the old server can read it\n  {FROM_SAMBA}")
-    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    try:
-        text, is_unicode = data.decode("utf-16" if is_wide else "utf-8-sig"), True
-    except UnicodeDecodeError:
-        text, is_unicode = data.decode("cp1252", "replace"), False
+    text, guessed = decode_guessing_encoding(data)
     if "\0" in text:
         raise ConfigError(f"{source} is no text\n  Save it as 'CSV UTF-8'")
     if re.match(r'\s*(\[\s*)?\{\s*"', text):
         raise ConfigError(f"{source} is JSON\n  Export the users as CSV. {FROM_SAMBA}")
-    return text.removesuffix("\x1a"), is_unicode
+    return text.removesuffix("\x1a"), not guessed
 
 
 def _find_heading(text: str, source: str) -> tuple[_Row, list[_Row]]:

@@ -1,4 +1,5 @@
 # What `orchestrate user` and `orchestrate group` do on a node. Passwords and lists come on stdin. use_identity is called first.
+# Needs: subjects/users/accounts.sh subjects/users/act.sh subjects/users/hiding.sh subjects/users/server_folder.sh
 PATH=$PATH:/usr/sbin:/sbin
 export LC_ALL=C
 

@@ -1,4 +1,5 @@
-# An online verify that is being watched. After look.sh.
+# An online verify that is being watched.
+# Needs: drbd/look_generation.sh node/look.sh
 verify_now() { # NAME: how far it is
 	which_generation
 	say verify

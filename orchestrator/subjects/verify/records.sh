@@ -1,4 +1,5 @@
-# What a node keeps about the verifies of each resource. After look.sh, lease.sh and records.sh.
+# What a node keeps about the verifies of each resource.
+# Needs: node/lease.sh node/look.sh node/records.sh
 show_verified() {
 	local record
 	for record in "$VERIFIED_DIR"/*; do

@@ -88,9 +88,7 @@ def parse_path(config: Config, text: str) -> PathInMount:
     if ".." in names or (names and names[0] in HIDDEN_FOLDERS):
         raise ConfigError(f"{text!r} leads out of the clients' files")
     mount = served.service or served.filesystem
-    return PathInMount(
-        mount, names, first, len(names) - len(rest), (config.service.get(mount) or config.filesystem[mount]).mount
-    )
+    return PathInMount(mount, names, first, len(names) - len(rest), config.mounts[mount])
 
 
 def as_typed(config: Config, path: str) -> str:

@@ -8,16 +8,8 @@ from typing import Annotated
 from attrs import frozen
 
 from orchestrator.text.durations import DAYS, HOURS
+from orchestrator.text.number_range import Range
 from states.subjects.versions.room import WhenFull
-
-LIMITS = {
-    "every_hours": (0, 168),
-    "keep_hours": (1, 168),
-    "keep_days": (0, 100),
-    "keep_weeks": (0, 100),
-    "protect_days": (0, 365),
-    "audit_days": (0, 3660),
-}
 
 
 @frozen
@@ -25,26 +17,25 @@ class VersionsSection:
     """[versions]: [Previous versions](../guide/versions.md) of the shares and exports. The section may be empty. It
     needs `on_nodes`, and a logical volume below DRBD."""
 
-    every_hours: Annotated[int, HOURS] = 1
-    """How often a version is taken. 0: only by `orchestrate versions take`. Values: 0 to 168."""
-    keep_hours: Annotated[int, HOURS] = 24
-    """Every version is kept for so long. Values: 1 to 168."""
-    keep_days: int = 14
-    """The first version of each of so many days is kept. Values: 0 to 100."""
-    keep_weeks: int = 8
-    """The same for weeks. Values: 0 to 100."""
-    protect_days: Annotated[int, DAYS] = 7
-    """If room runs short, older versions are deleted early, and younger ones only when that is not enough.
-    Values: 0 to 365."""
+    every_hours: Annotated[int, HOURS, Range(0, 168)] = 1
+    """How often a version is taken. 0: only by `orchestrate versions take`."""
+    keep_hours: Annotated[int, HOURS, Range(1, 168)] = 24
+    """Every version is kept for so long."""
+    keep_days: Annotated[int, Range(0, 100)] = 14
+    """The first version of each of so many days is kept."""
+    keep_weeks: Annotated[int, Range(0, 100)] = 8
+    """The same for weeks."""
+    protect_days: Annotated[int, DAYS, Range(0, 365)] = 7
+    """If room runs short, older versions are deleted early, and younger ones only when that is not enough."""
     when_full: str = WhenFull.GIVE_WAY.value
     """What happens [if the pool is nearly full](../guide/versions.md#room). `"give-way"`: versions are deleted, but
     writes are stopped to save the last one before [ransomware](../emergencies/ransomware.md). `"stop-writes"`: writes
     are stopped to save any version of `protect_days`. `"delete-versions"`: writes are never stopped. Values: one of
     these."""
-    audit_days: Annotated[int, DAYS] = 90
+    audit_days: Annotated[int, DAYS, Range(0, 3660)] = 90
     """For so long each node keeps
     [who has changed, moved or deleted which file](../guide/everyday.md#who-deleted-or-moved-it). 0: no such log is
-    kept. Values: 0 to 3660."""
+    kept."""
 
     @property
     def stops_for_protected(self) -> bool:
@@ -58,9 +49,6 @@ class VersionsSection:
 
     def problems(self) -> Iterator[str]:
         """Yield the mistakes in this section's values, each as `key: what was expected`."""
-        for key, (least, most) in LIMITS.items():
-            if not least <= getattr(self, key) <= most:
-                yield f"versions.{key}: {least} to {most} was expected, found {getattr(self, key)}"
         if self.when_full not in (known := [one.value for one in WhenFull]):
             expected = ", ".join(f'"{one}"' for one in known)
             yield f"versions.when_full: one of {expected} was expected, found {self.when_full!r}"

@@ -1,4 +1,5 @@
-# Takes a version, and gives a thick volume a pool. After freeze.sh. The caller sets $notes, and a variable for each file of places.py.
+# Takes a version, and gives a thick volume a pool. The caller sets $notes, and a variable for each file of places.py.
+# Needs: node/lease.sh subjects/snapshots/freeze.sh
 export LVM_SUPPRESS_FD_WARNINGS=1 LC_ALL=C
 
 with_lvm() { # COMMAND ARGUMENT...: if it is killed, the guard finds the note, and resumes what LVM had suspended

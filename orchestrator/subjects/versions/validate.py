@@ -18,7 +18,7 @@ def served_folders(config: Config) -> dict[str, ServedFolder]:
 
 def _served_resources(config: Config) -> list[str]:
     served: tuple[ServedFolder, ...] = (*config.share.values(), *config.export.values())
-    below = (config.service.get(one.service) or config.filesystem.get(one.filesystem) for one in served)
+    below = (config.above_drbd.get(one.service or one.filesystem) for one in served)
     return list(dict.fromkeys(one.resource for one in below if one is not None and one.resource in config.resource))
 
 

@@ -30,10 +30,7 @@ def witness_problems(config: Config) -> Iterator[str]:
         "address": ("a host name or an IP address", re.fullmatch(HOST, witness.address)),
         "address_on_nodes": ("a host name or an IP address", re.fullmatch(f"({HOST})?", witness.address_on_nodes)),
         "user": ("a user name", re.fullmatch(r"\w[\w.@-]*", witness.user, re.ASCII)),
-        "port": ("a port from 1 to 65535", 1 <= witness.port <= 65535),
-        "interval": ("a time from 2 to 3600 seconds", 2 <= witness.interval <= 3600),
         "watchdog": ('"auto", "none" or a path below /dev', re.fullmatch(r"auto|none|/dev/[\w/-]+", witness.watchdog)),
-        "watchdog_timeout": ("a time from 3 to 60 seconds", 3 <= witness.watchdog_timeout <= 60),
     }
     for key, (words, fits) in expected.items():
         if not fits:

@@ -1,4 +1,5 @@
-# A node's round, its last try of the witness, and its guard. After subjects/installation/look.sh. Reads only.
+# A node's round, its last try of the witness, and its guard. Reads only.
+# Needs: node/look.sh node/look_managers.sh subjects/installation/look.sh
 look_witness() {
 	for part in $ON_NODE/guarded $ON_NODE/enrolled "$ROUND_FILE" "$LAST_TRY_FILE" "$GUARD_FILE"; do
 		[ ! -r "$part" ] || { printf '%s ' "${part##*/}"; first "$part"; }

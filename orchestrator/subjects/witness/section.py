@@ -7,6 +7,7 @@ from typing import Annotated
 from attrs import frozen
 
 from orchestrator.text.durations import SECONDS
+from orchestrator.text.number_range import PORT, Range
 
 
 @frozen
@@ -18,15 +19,14 @@ class WitnessSection:
     """Where your machine and both nodes reach its SSH server. Values: name or address."""
     user: str
     """A user there without privileges. You have to be able to log in as this user with your key. Values: text."""
-    port: int = 22
+    port: Annotated[int, PORT] = 22
     """The port of its SSH server. Values: TCP port."""
     address_on_nodes: str = ""
     """Where the nodes reach it, if `address` works only on your machine. Values: name or address."""
-    interval: Annotated[int, SECONDS] = 20
-    """How often each node tries the witness. Values: 2 to 3600."""
+    interval: Annotated[int, SECONDS, Range(2, 3600)] = 20
+    """How often each node tries the witness."""
     watchdog: str = "auto"
     """The nodes' [watchdog](../guide/fencing.md#the-loser-leaves). `auto`: that of the hardware, else softdog.
     Values: `"auto"`, `"none"`, path below /dev."""
-    watchdog_timeout: Annotated[int, SECONDS] = 5
-    """The watchdog is set to this. If the device that you name cannot tell its time, this value is believed.
-    Values: 3 to 60."""
+    watchdog_timeout: Annotated[int, SECONDS, Range(3, 60)] = 5
+    """The watchdog is set to this. If the device that you name cannot tell its time, this value is believed."""

@@ -1,4 +1,5 @@
-# The steps on a node's round, and installing and removing what the witness needs. After node/lease.sh and round.sh.
+# The steps on a node's round, and installing and removing what the witness needs.
+# Needs: node/lease.sh subjects/installation/steps.sh subjects/witness/round.sh
 
 change_round() { # RESOURCES NAME OUTCOME WAIT; an empty NAME removes it. A later run must see all that an earlier one has done
 	mkdir -p "$RUN" || return
