@@ -31,7 +31,7 @@ from tests.backup.office_support import (
     fill,
     started_office,
 )
-from tests.layers.ctdb import pair_support as ctdb
+from tests.ctdb import pair_support as ctdb
 from tests.support.containers import started
 from tests.users.pair_support import CLUSTER, Pair
 

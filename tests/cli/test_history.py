@@ -157,7 +157,7 @@ def test_names_from_users_and_nodes_stay_text(desk, tmp_path):
 
 def test_the_journal_of_a_released_version_is_read(desk):
     desk.journal.parent.mkdir(parents=True)
-    shutil.copy(Path(__file__).parents[1] / "recovery/released/journal.jsonl", desk.journal)
+    shutil.copy(Path(__file__).parents[1] / "splitbrain/released/journal.jsonl", desk.journal)
     ran = desk.type(history, "--since", "2020-01-01")
     assert (ran.stderr, "loses its changes of r0." in ran.stdout) == ("", True)
 

@@ -12,7 +12,7 @@ from orchestrator.subjects.up_down import command as up_down
 from states.model.goal import GoalReached, Step
 from states.model.step_kinds import Action
 from states.subjects.installation.steps import RUN_SUPERVISOR
-from tests.layers.ctdb.pair_support import with_ctdb
+from tests.ctdb.pair_support import with_ctdb
 from tests.support.stack_cluster import facts_of, loaded
 
 NODES = """

@@ -8,7 +8,7 @@ from pathlib import Path
 from click.testing import CliRunner, Result
 
 from orchestrator.cli import cli
-from tests.recovery.archive_support import ONE, made, split
+from tests.splitbrain.archive_support import ONE, made, split
 
 
 def run(*words: str) -> Result:

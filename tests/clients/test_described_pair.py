@@ -15,7 +15,7 @@ from orchestrator.config import load
 from orchestrator.subjects.samba.files import samba_files
 from orchestrator.subjects.shares.layers import apply_shares_argv
 from orchestrator.subjects.shares.top_folders import tend_top_folders
-from tests.layers.shares.samba_support import SCRIPT
+from tests.shares.samba_support import SCRIPT
 from tests.support.containers import NAMES, started
 from tests.users.pair_support import CLUSTER, PREPARE, Pair
 

@@ -27,7 +27,7 @@ SAMPLES = [
 ]
 SAMPLES += [
     (ROOT / "fixtures/seed/cluster.toml").read_text(),
-    (ROOT / "tests/recovery/released/cluster.toml").read_text(),
+    (ROOT / "tests/splitbrain/released/cluster.toml").read_text(),
     CTDB,
     FENCED,
     OLD_STACK,

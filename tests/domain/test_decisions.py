@@ -18,8 +18,8 @@ from orchestrator.subjects.domain.settings import wanted_membership
 from orchestrator.transport import CommandNotSent, TransportFailure
 from states.model.remedy import ManualTaskKind
 from states.subjects.domain.facts import DomainOnNode, obstacles_to_join
+from tests.ctdb.pair_support import PLAIN, with_ctdb
 from tests.domain.domain_support import SERVICE, SHARE
-from tests.layers.ctdb.pair_support import PLAIN, with_ctdb
 from tests.support.stack_cluster import loaded
 
 cli = import_module("orchestrator.subjects.domain.command")

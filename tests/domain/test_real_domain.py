@@ -24,8 +24,8 @@ from orchestrator.subjects.samba.files import render_samba_conf
 from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP
 from orchestrator.subjects.users.settings import SCRIPTS, identity_arguments
 from orchestrator.text.read_shell_scripts import read_scripts
+from tests.ctdb.pair_support import FUNCTIONS, Pair, until, with_ctdb
 from tests.domain.domain_support import SERVICE, SHARE, TEAM
-from tests.layers.ctdb.pair_support import FUNCTIONS, Pair, until, with_ctdb
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
 from tests.support.stack_cluster import facts_of, loaded

@@ -9,9 +9,9 @@ import pytest
 from fixtures.lab.containers import NAMES, SHARED
 from orchestrator.subjects.clients.choose import choose_files, closed_with
 from orchestrator.subjects.clients.look import parse_clients
+from tests.ctdb import pair_support as ctdb
 from tests.everyday.clients_support import FULL, READ, WRITE, holding, start_samba
 from tests.everyday.pair_support import HAND_MADE, Pair
-from tests.layers.ctdb import pair_support as ctdb
 from tests.support import durable_client
 from tests.support.containers import started
 

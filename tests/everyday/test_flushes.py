@@ -28,7 +28,7 @@ from orchestrator.text.read_shell_scripts import read_scripts
 from states.subjects.ransomware.incident import RansomwareIncident
 from tests.backup.office_support import started_office
 from tests.ransomware.files_support import BOB, Office, overwrite
-from tests.recovery.put_back_support import NEEDS_ROOT, Scene, describe, shell
+from tests.splitbrain.put_back_support import NEEDS_ROOT, Scene, describe, shell
 from tests.support.volatile_disk import NEEDS_LOOP_DEVICES, volatile_disk
 
 pytestmark = [NEEDS_ROOT, NEEDS_LOOP_DEVICES, pytest.mark.timeout(1200)]  # the containers' image may have to be built

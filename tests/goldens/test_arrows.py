@@ -100,7 +100,7 @@ def test_a_plan_changes_if_the_arrow_is_wrong(arrow):
 @pytest.mark.parametrize("arrow", OF_ADDRESSES)
 def test_a_move_of_addresses_changes_if_the_arrow_is_wrong(arrow, tmp_path):
     # These import anyio, which pytest has to be the first to import when this file runs as a program.
-    from tests.layers.ctdb.facts_support import TEXT, seen
+    from tests.ctdb.facts_support import TEXT, seen
     from tests.support.stack_cluster import ONE, goal_of, loaded
 
     config = loaded(tmp_path, TEXT)

@@ -38,7 +38,7 @@ ROWS_NEVER_TAKEN = {
     "take_down_unconfigured",
     "take_down_inconsistent",
 }
-RULES_NEVER_REFUSED = {"primary-first"}  # of a recovery with three copies: see tests/recovery/test_three_copies.py
+RULES_NEVER_REFUSED = {"primary-first"}  # of a recovery with three copies: see tests/splitbrain/test_three_copies.py
 RULES_NEVER_REFUSED |= {"guards-in-force", "tie-breaker-is-primary"}  # of a third node: tests/drbd/test_adjust_steps.py
 # Those about sizes are in tests/sim/test_routine_work.py and tests/states/test_stack_layer_rules.py.
 RULES_NEVER_REFUSED |= {"all-have-the-disk", "first-copy-keeps-data", "new-disk-fits"}
@@ -46,7 +46,7 @@ RULES_NEVER_REFUSED |= {"same-sector-size", "no-mount-over-files"}  # tests/sim/
 RULES_NEVER_REFUSED |= {"same-version"}  # tests/states/test_mixed_versions.py
 STEPS_NEVER_PLANNED = {Action.VERIFY, POWER_CYCLE, WIPE}  # each is a command's own: no goal leads there
 STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["preparation"]}  # tests/preparation
-STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["addresses"]}  # tests/layers/ctdb/test_move.py, with its rule
+STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["addresses"]}  # tests/ctdb/test_move.py, with its rule
 RULES_NEVER_REFUSED |= {"addresses-to-a-server"}
 STEPS_NEVER_PLANNED |= {row.step for name in (*JOBS, "request") for row in MACHINES[name] if row.step}  # tests/jobs
 RULES_NEVER_REFUSED |= {rule.name for rule in jobs.RULES}

@@ -70,7 +70,7 @@ IN_NO_PLAN = {
         for name in ("stand_alone:StandAlone", "split_brain:SplitBrain", "diverged:Diverged")
     ),
     *(f"resource:take_down_{name.lower()}:{name}" for name in ("Unrelated", "Unconfigured", "Inconsistent")),
-    *(name for name in ARROWS if name.startswith("addresses:")),  # tests/layers/ctdb/test_move.py
+    *(name for name in ARROWS if name.startswith("addresses:")),  # tests/ctdb/test_move.py
     *(name for name in ARROWS if name.partition(":")[0] in JOBS),  # tests/jobs
     "layer:resize:Failed",  # a rule always refuses it
     # only a command takes these

@@ -8,7 +8,7 @@ from unittest import mock
 from fixtures.lab.system import wait_until
 from orchestrator.subjects.flusher import files, install
 from tests.lab.cluster import N1
-from tests.layers.shares.samba_support import Samba
+from tests.shares.samba_support import Samba
 
 
 class LabNode:

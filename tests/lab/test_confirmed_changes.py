@@ -19,7 +19,7 @@ from orchestrator.subjects.gfs2.write_cache import SCRIPT as WRITE_CACHE_SCRIPT
 from orchestrator.subjects.shares.section import ShareSection
 from tests.lab.cluster import N1, booted
 from tests.lab.flusher_support import LabNode, install_flusher, wait_until_fast
-from tests.layers.shares.samba_support import Samba
+from tests.shares.samba_support import Samba
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(7200)]
 

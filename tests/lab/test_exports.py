@@ -17,7 +17,7 @@ from orchestrator.config.load import load
 from orchestrator.subjects.exports.layers import SUBJECT, apply_exports_argv
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.lab.cluster import N1, N2, Cluster, booted
-from tests.layers.service.scripts_support import SCRIPT
+from tests.service.scripts_support import SCRIPT
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 

@@ -16,7 +16,7 @@ from orchestrator.subjects.flusher.on_node import settings
 from orchestrator.subjects.shares.section import ShareSection
 from tests.lab.cluster import DISK, booted
 from tests.lab.flusher_support import LabNode, install_flusher, mounted_sync, wait_until_fast
-from tests.layers.shares.samba_support import Samba
+from tests.shares.samba_support import Samba
 
 MOUNTS = FIRST, SECOND = "/srv/files/team/first", "/srv/files/team/second"
 SHARES = {"team": ShareSection(write=["anna"])}

@@ -43,7 +43,7 @@ from states.model.facts import DrbdGeneration
 from states.model.resource_on_node import ResourceOnNode
 from tests.node.damaged_answers_support import STORED
 from tests.node.look_support import EXPECTED
-from tests.recovery.file_tree_parser_support import TEXT, head
+from tests.splitbrain.file_tree_parser_support import TEXT, head
 from tests.support.captures import CAPTURES
 from tests.support.damage import damaged
 from tests.support.strategies import STEADY

@@ -25,7 +25,7 @@ from states.model.state_enums import AfterSplitBrainPolicy, DiskState, Role
 from tests.sim.handshake_pairs import Outcome, met
 
 MODELLED = (HandshakeDrbdVersion.V84, HandshakeDrbdVersion.V9)
-"""Kernels there is a model of: 8.3: tests/layers/rhcs/test_drbd83.py."""
+"""Kernels there is a model of: 8.3: tests/rhcs/test_drbd83.py."""
 
 
 def disagreement(

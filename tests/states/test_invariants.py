@@ -555,7 +555,7 @@ def test_every_rule_is_asked_about_here() -> None:
     elsewhere |= {"wipe-unused-only", "same-sector-size"}  # tests/sim/test_as_found.py
     elsewhere.add("new-disk-new-metadata")  # tests/states/test_doubted_disks.py
     elsewhere |= {rule.name for rule in jobs.RULES}  # tests/jobs
-    elsewhere.add("primary-first")  # tests/recovery/test_three_copies.py
+    elsewhere.add("primary-first")  # tests/splitbrain/test_three_copies.py
     elsewhere |= {rule.name for rule in tickets.RULES}  # tests/states/test_on_nodes.py
     elsewhere |= {rule.name for rule in witness_rules.RULES}  # tests/witness/test_decisions.py
     elsewhere |= {rule.name for rule in size_rules.RULES}  # tests/sim/test_routine_work.py

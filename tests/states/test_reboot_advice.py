@@ -9,7 +9,7 @@ from states.model.facts import LayerFact
 from states.model.remedy import ManualTaskKind
 from states.model.state_enums import DiskState, Layer, ReplicationState
 from states.planning.waiting_advice import advice_if_only_a_reboot_helps
-from tests.layers.ctdb.pair_support import with_ctdb
+from tests.ctdb.pair_support import with_ctdb
 from tests.support.stack_cluster import ONE, OTHER, facts_of, goal_of, loaded, with_side
 
 

@@ -28,7 +28,7 @@ from states.model.service_checks import (
 )
 from states.model.state_enums import Layer, Node
 from states.planning.repair.plan import RepairPolicies
-from tests.layers.ctdb.pair_support import with_ctdb
+from tests.ctdb.pair_support import with_ctdb
 from tests.support.stack_cluster import ONE, OTHER, facts_of, goal_of, loaded, with_layer
 
 A, B = "10.99.0.50", "10.99.0.51"

@@ -23,8 +23,8 @@ from orchestrator.subjects.splitbrain.manifest import Manifest
 from orchestrator.subjects.splitbrain.save_blocks import save_victim_blocks
 from orchestrator.subjects.splitbrain.save_request import SaveRequest
 from orchestrator.transport import Outcome
-from tests.recovery.archive_support import Split, split
-from tests.recovery.extents_support import printed
+from tests.splitbrain.archive_support import Split, split
+from tests.splitbrain.extents_support import printed
 
 VICTIM, SURVIVOR = "nas02", "nas01"
 GI = {

@@ -216,7 +216,7 @@ def test_drbd_tells_which_disk_stands_still(before, after, blamed):
 
 
 def test_up_status_and_move_tell_of_a_share_that_refuses(on_pair, monkeypatch):
-    """tests/layers/shares has the trial itself, with a real Samba."""
+    """tests/shares has the trial itself, with a real Samba."""
     refusing = set()
 
     async def call_node(_transport, node, *_, **__):

@@ -18,7 +18,7 @@ from orchestrator.subjects.symptoms.addresses import find_other_owner
 from orchestrator.subjects.symptoms.read import read_node_symptoms
 from orchestrator.transport import CommandExited
 from states.subjects.symptoms.problems import STUCK_RESENDS
-from tests.layers.service.scripts_support import run
+from tests.service.scripts_support import run
 
 pytestmark = pytest.mark.skipif(
     os.geteuid() != 0 or not all(map(shutil.which, ("ip", "ping", "ss"))), reason="it needs root, ip, ss and ping"

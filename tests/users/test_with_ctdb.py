@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.layers.ctdb import pair_support as ctdb
+from tests.ctdb import pair_support as ctdb
 from tests.support.containers import started
 from tests.users.pair_support import OWN_SHARES, Pair, add_by_hand
 

@@ -11,7 +11,7 @@ from states.history.records import Served
 from states.model.facts import LayerFact
 from states.model.state_enums import ConnectionState, DiskState, Layer, ReplicationState, Role
 from states.watch.cluster_condition import whether_served
-from tests.layers.ctdb.facts_support import TEXT, A, B, seen
+from tests.ctdb.facts_support import TEXT, A, B, seen
 from tests.supervisor.pictures import START, snapshot
 from tests.support.stack_cluster import ONE, OTHER, loaded, with_layer, with_side
 

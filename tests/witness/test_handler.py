@@ -12,8 +12,8 @@ from orchestrator.subjects.fencing.files import fence_script
 from orchestrator.subjects.witness import guard
 from orchestrator.subjects.witness.driver import witness_facts
 from states.subjects.witness.facts import WitnessFault
-from tests.layers.fencing.fence_script_for_service_support import Service
-from tests.layers.fencing.fence_script_support import VICTIM, until, uptime
+from tests.fencing.fence_script_for_service_support import Service
+from tests.fencing.fence_script_support import VICTIM, until, uptime
 from tests.witness.config_support import WITNESSED, loaded
 from tests.witness.device_support import Device
 
