@@ -99,7 +99,7 @@ def owner_files_of(path: str) -> list[str]:
 # Frees files by ending the sessions that hold them. The script on the nodes is `free.sh`.
 
 
-SCRIPT = read_scripts("subjects/clients/choose.sh")
+SCRIPT = read_scripts("subjects/clients/free.sh")
 MOST_OWNER_FILES = 200
 
 

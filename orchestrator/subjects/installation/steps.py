@@ -69,7 +69,7 @@ def _admit_nodes(out: OutgoingStep) -> list[str]:
 
 SCRIPTS = ("subjects/installation/steps.sh",)
 CALLS = {
-    kinds.MAKE_ACCOUNT: StepCall(_make_account, ("subjects/preparation/probe.sh", *SCRIPTS)),
+    kinds.MAKE_ACCOUNT: StepCall(_make_account, ("subjects/preparation/sudo_rule.sh", *SCRIPTS)),
     kinds.COPY_PROGRAM: StepCall(
         _copy_program, SCRIPTS, lambda out: to_thread.run_sync(program_archive, out.config, out.node)
     ),

@@ -17,7 +17,7 @@ from states.subjects.installation.steps import needs_owners_login
 from states.subjects.preparation.plan import preparation_problems
 
 SUDO_WITHOUT_PASSWORD = ProblemKind("sudo-without-password", Severity.NOTICE)
-SCRIPT = read_scripts("subjects/preparation/probe.sh")
+SCRIPT = read_scripts("subjects/preparation/sudo_rule.sh")
 
 
 async def find_sudo_rules(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:

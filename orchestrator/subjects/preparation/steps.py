@@ -11,7 +11,7 @@ from states.subjects.preparation import steps as kinds
 SCRIPTS = (
     "subjects/growth/steps.sh",
     "subjects/preparation/look.sh",
-    "subjects/preparation/probe.sh",
+    "subjects/preparation/sudo_rule.sh",
     "subjects/preparation/steps.sh",
 )
 NOT_STARTED_UNITS = (

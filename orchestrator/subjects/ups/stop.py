@@ -20,7 +20,7 @@ from states.model.state_table import choose_row
 from states.subjects.ups.facts import Power, PowerStop
 from states.subjects.ups.table import TABLE, PairOnUps, state_on_ups
 
-SCRIPT = read_scripts("subjects/ups/stop.sh")
+SCRIPT = read_scripts("subjects/ups/marks.sh")
 LIMIT_SECONDS = 20.0
 
 
