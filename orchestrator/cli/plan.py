@@ -22,6 +22,7 @@ from orchestrator.errors import RefusedError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.render import print_plan
 from orchestrator.subjects.backup.nodes import nodes_with
+from orchestrator.subjects.disk.job import plan_disk_work
 from orchestrator.subjects.gfs2.leaking_kernel import refuse_leaking_kernel
 from orchestrator.subjects.preparation.look import read_preparation_plan
 from orchestrator.subjects.rhcs.migrate_command import show_migration
@@ -66,6 +67,8 @@ def plan(
     facts, first = anyio.run(_read_facts_and_preparation, config, down)
     is_prepared = not first.items and first.refused is None
     found = _with_upgrade_of_running_nodes(config, goal, make_plan(goal, facts)) if is_prepared else first
+    if is_prepared and not down and found.refused is None and config.prepare.disks and _all_answer(facts):
+        found = append_plan(found, anyio.run(_plan_of_disks, config, found))
     restores = _pending_restore(config, facts) if found.items and not down else ()
     found = evolve(found, warnings=tuple(dict.fromkeys((*first.warnings, *found.warnings, *restores))))
     if as_json:
@@ -81,6 +84,22 @@ def plan(
         error.in_result = as_json
         raise error
     return 10 if found.items else 0
+
+
+def _all_answer(facts: ClusterFacts) -> bool:
+    return all(node.reachable for node in facts.nodes)
+
+
+async def _plan_of_disks(config: Config, before: Plan) -> Plan:
+    async with connect_to_nodes(config) as remote:
+        try:
+            work = await plan_disk_work(remote)
+        except RefusedError as error:
+            return evolve(before, items=(), refused=error.refused)
+    lines = enumerate(work.lines if work is not None else ())
+    name = next(iter(config.resource))
+    items = (PlanItem(f"disks {number}", "work on the disks", "", name, line, ()) for number, line in lines)
+    return evolve(before, items=tuple(items))
 
 
 def _pending_restore(config: Config, facts: ClusterFacts) -> tuple[str, ...]:

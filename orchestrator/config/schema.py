@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import math
 import re
+import types
 import typing
 from typing import Any
 
@@ -92,6 +93,8 @@ def _source_schema(plain_type: str, sources: tuple[str, ...]) -> dict[str, Any]:
 
 
 def _type_schema(kind: Any) -> dict[str, Any]:
+    if typing.get_origin(kind) is types.UnionType:
+        return {"anyOf": list(map(_type_schema, typing.get_args(kind)))}
     if typing.get_origin(kind) is dict:
         return {"type": "object", "additionalProperties": _type_schema(typing.get_args(kind)[1])}
     if typing.get_origin(kind) in (tuple, list):

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import re
 import shlex
+import types
 import typing
 from datetime import date, time
 from pathlib import Path
@@ -264,6 +265,8 @@ class SectionBuilder:
                 raise InvalidValueError(f"a section [{'.'.join(at)}] was expected")
             return self.build_section(kind, value, at)
         origin = typing.get_origin(kind)
+        if origin is types.UnionType:  # one text, or several
+            return value if isinstance(value, str) else tuple(self._convert_string_list(value, at))
         if origin is dict:
             return self._convert_table(typing.get_args(kind)[1], value, at)
         if origin is list and typing.get_args(kind) == (int,):

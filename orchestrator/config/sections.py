@@ -578,6 +578,12 @@ class Config:
         return tuple(self.filesystem[self.file_systems_in_group_of(name)[0]].also_on)
 
     @property
+    def grows_with_disks(self) -> bool:
+        """Whether the sizes follow from the disks of [prepare], so that a file system may be larger than its `size`."""
+        has_several = any(len(self.prepare.disks_of(node)) > 1 for node in self.prepare.disks)
+        return has_several and not next(iter(self.resource.values())).size
+
+    @property
     def above_drbd(self) -> dict[str, ServiceSection | FilesystemSection]:
         """The services, or the GFS2 file systems, by their names. Empty for a cluster that is DRBD only."""
         return {**self.service, **self.filesystem}

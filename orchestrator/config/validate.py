@@ -137,7 +137,8 @@ def find_config_problems(config: Config) -> list[str]:
         ]
     found += volume_problems(config) or _minor_port_disk_clashes(config)
     first = next(iter(config.resource.values()), ResourceSection())
-    found += config.prepare.problems({node: first.disks.get(node, first.disk) for node in config.storage_nodes})
+    volumes = {node: first.disks.get(node, first.disk) for node in config.storage_nodes}
+    found += config.prepare.problems(volumes, has_versions=config.versions is not None)
     found += config.smart.problems()
     found += config.ups.problems() if config.ups is not None else ()
     found += [

@@ -46,6 +46,7 @@ class ExpectedVolume:
     size: int = 0
     further: tuple[DrbdDisk, ...] = ()
     possible: tuple[DrbdDisk, ...] = ()
+    may_be_larger: bool = False  # it has grown with the disks
 
 
 @frozen

@@ -139,6 +139,10 @@ class NodeScriptRunner:
         self._calls: dict[tuple[str, bool, bool], str] = {}
         self._look_script, self._script = "\n".join(looks), "\n".join((*looks, *acts, f"lease_who={shlex.quote(who)}"))
 
+    def with_config(self, config: Config) -> NodeScriptRunner:
+        """Return a runner over the same connections, for another configuration of the same nodes."""
+        return NodeScriptRunner(config, self.transport, self._clock, who=self.who)
+
     def daemon_names(self, node: str) -> tuple[str, ...]:
         """The daemons of this node's stack, as systemd names their units; of the original stack, as the kernel names
         their processes."""

@@ -373,7 +373,7 @@ def _print_resource_problems(config: Config, facts: ClusterFacts, name: str, out
     _print_diagnosis(name, found, out, why=why)
     for side in filter(has_lost_disk, facts.resource_sides(name, config.storage_nodes)):
         if found.kind is Cause.NO_DISK and len(side.volumes) == 1:
-            disk = config.prepare.disks.get(side.node) or config.backing_disk_of(name, side.node)
+            disk = ", ".join(config.prepare.disks_of(side.node)) or config.backing_disk_of(name, side.node)
             print_wrapped(out, f"    the disk on {side.node} is {disk}", "yellow")
     for words in unhealthy_volume_lines(facts, config.wanted_resource_state(name)):
         print_wrapped(out, f"    {words}", "yellow")

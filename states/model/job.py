@@ -26,6 +26,7 @@ class JobKind(Enum):
     CONVERSION = "conversion", "the conversion", "up --convert-volumes"
     UPGRADE = "upgrade", "the upgrade to DRBD 9", "up"
     POOL = "pool", "the rebuild of a thin pool", "rebuild-pool"
+    DISKS = "disks", "the work on the disks", "up"
     DRILL = "drill", "the drill", "drill"
     BACKUP = "backup", "the backup", "backups now"
     OWN_BACKUP = "own-backup", "the backup with your own program", "backup"

@@ -35,11 +35,12 @@ class PairChange(Enum):
 
 AskedWork = Job | JobKind | PairChange
 _NEEDS_BOTH_NODES: set[Enum] = {*(set(JobKind) - {JobKind.VERSION}), PairChange.START, PairChange.STOP}
-_NEEDS_ITS_MOUNT: set[Enum] = {*ROLLING_KINDS, JobKind.DRILL, JobKind.REBUILD, JobKind.FSCK_REPAIR, PairChange.STOP}
+_STOPS_A_NODE = {*ROLLING_KINDS, JobKind.DISKS, JobKind.DRILL, JobKind.REBUILD, JobKind.FSCK_REPAIR}
+_NEEDS_ITS_MOUNT: set[Enum] = {*_STOPS_A_NODE, PairChange.STOP}
 _READS_A_VERSION: set[Enum] = {*_NEEDS_ITS_MOUNT, PairChange.DELETE_VERSIONS}
 _HAS_A_SNAPSHOT = {JobKind.CONVERSION, JobKind.REBUILD}
 EXCLUDED: dict[JobKind, set[Enum]] = {
-    **dict.fromkeys((*ROLLING_KINDS, JobKind.DRILL, JobKind.REBUILD, JobKind.FSCK_REPAIR), _NEEDS_BOTH_NODES),
+    **dict.fromkeys(_STOPS_A_NODE, _NEEDS_BOTH_NODES),
     **dict.fromkeys((JobKind.RESTORE, JobKind.UNDO_DAMAGE), _READS_A_VERSION),
     JobKind.BACKUP_RESTORE: {*_NEEDS_ITS_MOUNT},
     JobKind.PUT_BACK: {*_NEEDS_ITS_MOUNT},

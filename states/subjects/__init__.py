@@ -1,7 +1,7 @@
 """One folder for each subject, with its facts, tables, rules and problems.
 
 The core finds a subject's tables by the names of its files. `table.py` or `steps.py` exports `MACHINES`, and `table.py`
-exports the tables of long jobs as `JOBS`.
+exports the tables of long jobs as `JOBS`. Neither may import a planner, because the planners need all tables.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ SUBJECTS = (
     # what the kernels say is the cause of much else
     "symptoms",
     # the disks and DRBD
-    *("preparation", "smart", "growth", "drift", "splitbrain", "verify", "upgrade"),
+    *("preparation", "disk", "smart", "growth", "drift", "splitbrain", "verify", "upgrade"),
     # which node may go on alone
     *("fencing", "quorum", "witness"),
     # the layers of the two layouts

@@ -13,6 +13,7 @@ from states.planning.step_safety_gate import refuse_if_rule_violated
 from states.subjects.backup.record import JobOnNode, Stage
 from states.subjects.backup.restore import RestoreTarget
 from states.subjects.backup.table import BackupKind, BackupState, FileRestoreState, rebuild_state
+from states.subjects.disk.table import DiskWork
 from states.subjects.drill.plan import DrillPlan
 from states.subjects.drill.table import Victim
 from states.subjects.fsck.table import Check, Repair
@@ -36,6 +37,8 @@ WAYS = [
     ("backup-restore", FileRestoreState.WOULD_OVERWRITE, None, "keep_overwritten fetch_and_place"),
     ("fsck", Check.NEEDS_SNAPSHOT, None, "take_snapshot check_snapshot remove_snapshot"),
     ("fsck-repair", Repair.NEEDS_VERSION, None, "keep_version unmount run_fsck serve_again"),
+    ("disks", DiskWork.OLD_CACHES, True, "remove_caches add_disks extend_pools add_caches stop_second grow"),
+    ("disks", DiskWork.SMALL_VOLUMES, False, "grow"),
     ("version", VersionState.UNTRIMMED, None, "trim take_snapshots finish_version"),
     ("restore", restore_state(discards=False, has_newer=True, destroys=True), None, "keep_present copy_back"),
     ("restore", restore_state(discards=False, has_newer=True, destroys=False), None, "copy_back"),

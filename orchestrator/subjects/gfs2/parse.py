@@ -303,7 +303,7 @@ def _volume_size_state(seen: _ObservedVolume, one: ExpectedVolume) -> StateAndDe
         return UNKNOWN, "the volume is not active: its size was not read"
     words = f"{one.vg}/{one.lv} has {_format_mib(there)}, cluster.toml wants {_format_mib(one.size)}"
     least = MIN_RESOURCE_GROUP_BYTES + one.size // 1024  # more than what the heads of the resource groups may take
-    if there - one.size >= MIN_RESOURCE_GROUP_BYTES:
+    if there - one.size >= MIN_RESOURCE_GROUP_BYTES and not one.may_be_larger:
         return FAILED, f"{words}: a GFS2 cannot be made smaller"
     if 0 < one.size - there < least:
         return (

@@ -23,7 +23,9 @@ def expected_volume(config: Config, name: str, node: str, possible: tuple[DrbdDi
     named = {one.removesuffix("/0") for one in config.further_disks(name)}
     further = tuple(one for one in possible if one.name in named)
     table = f"{config.cluster.name}:{name}"
-    return ExpectedVolume(name, vg, lv, section.mount, minor, disk, table, size, further, possible)
+    return ExpectedVolume(
+        name, vg, lv, section.mount, minor, disk, table, size, further, possible, config.grows_with_disks
+    )
 
 
 def drbd_disks_on(config: Config, node: str) -> tuple[DrbdDisk, ...]:

@@ -27,7 +27,9 @@ from states.planning.plan import Plan
 from states.subjects.preparation.plan import plan_preparation
 from states.subjects.preparation.steps import ServerFacts
 
-SCRIPT = "\n".join((look.SCRIPT, read_scripts("subjects/setup/look.sh", "subjects/preparation/look.sh")))
+SCRIPT = "\n".join(
+    (look.SCRIPT, read_scripts("subjects/setup/look.sh", "subjects/disk/look.sh", "subjects/preparation/look.sh"))
+)
 
 
 async def ask_servers(
@@ -106,7 +108,7 @@ def _call(config: Config, node: str) -> list[str]:
         " ".join(needed_programs(config, node) if wished.packages else ()),
         yes_or_no(wished.packages and config.supervise.on_nodes),
         config.ssh.user if wished.sudo_without_password else "",
-        wished.disks.get(node, ""),
+        " ".join(wished.disks_of(node)),
         volume.removeprefix("/dev/").partition("/")[0],
         volume,
     ]
@@ -121,8 +123,11 @@ def _package(here: Distribution, program: str) -> str:
 
 
 def _parse(config: Config, node: str, said: OutputSections) -> ServerFacts:
-    here, disk = parse_os_release(said.get("os") or ""), config.prepare.disks.get(node, "")
-    about = parse_description(disk, said) if said.get(f"about {disk}") is not None else None
+    here, disks = parse_os_release(said.get("os") or ""), config.prepare.disks_of(node)
+    abouts = {disk: parse_description(disk, said) for disk in disks if said.get(f"about {disk}") is not None}
+    unfit = {disk: said.get(f"disk-unfit {disk}") or about.why_unfit for disk, about in abouts.items()}
+    sizes = {disk: int(kib) for disk in disks if (kib := said.get(f"disk-kib {disk}"))}
+    shown = next((disk for disk in sizes if unfit.get(disk)), next(iter(sizes), ""))
     missing = [*missing_programs(said.get("packages") or ""), *re.findall(r"lacks (\S+)", said.get("python") or "")]
     packages = {_package(here, one) for one in missing} if here is not None else set()
     return ServerFacts(
@@ -131,8 +136,9 @@ def _parse(config: Config, node: str, said: OutputSections) -> ServerFacts:
         said.get("sudo") or "",
         _volume(config, node),
         int(said.get("volume-kib") or 0),
-        disk if said.get("disk-kib") else "",
-        int(said.get("disk-kib") or 0),
-        said.get("disk-unfit") or (about.why_unfit if about else ""),
-        about,
+        shown,
+        sum(sizes.values()),
+        unfit.get(shown, ""),
+        abouts.get(shown),
+        tuple(disk for disk in sizes if disk != shown),
     )

@@ -16,8 +16,8 @@ from orchestrator.subjects.preparation.hardware import FoundDisk, Hardware, Netw
 from orchestrator.subjects.shares.section import NEW_PAIR_SAMBA_KEYS, USUAL_ADMINS
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.write_toml import toml_key, toml_value
-from states.model.sizes import MIB, internal_metadata_kib
-from states.subjects.preparation.plan import EXTENT_KIB, new_volume_kib
+from states.model.sizes import MIB
+from states.subjects.preparation.plan import gfs2_kib_in, new_volume_kib
 from states.subjects.versions.layout import LEAST_DISK_KIB
 
 Address = IPv4Interface | IPv6Interface
@@ -77,14 +77,7 @@ class NewPair:
         volume = new_volume_kib(
             [disk.kib for disk in self.disks.values()], has_gfs2=self.both_serve, has_versions=self.has_versions
         )
-        return _gfs2_kib(volume) if self.both_serve else volume
-
-
-def _gfs2_kib(volume_kib: int) -> int:
-    """What DRBD and LVM leave of a volume. LVM begins its first extent at a stripe of a RAID, up to 64 MiB in."""
-    usable = volume_kib - internal_metadata_kib(volume_kib, 1) - min(64 * MIB, volume_kib // 32)
-    step = MIB * MIB if usable >= 100 * MIB * MIB else EXTENT_KIB
-    return max(usable, 0) // step * step
+        return gfs2_kib_in(volume) if self.both_serve else volume
 
 
 def default_name(nodes: list[str]) -> str:

@@ -10,6 +10,8 @@ from states.subjects.preparation import steps as kinds
 
 SCRIPTS = (
     "subjects/growth/steps.sh",
+    "subjects/disk/look.sh",
+    "subjects/disk/steps.sh",
     "subjects/preparation/look.sh",
     "subjects/preparation/sudo_rule.sh",
     "subjects/preparation/steps.sh",
@@ -29,7 +31,8 @@ def _call(argv: Callable[[kinds.Preparing], list[str]]) -> StepCall:
 
 def _make_volume_argv(to: kinds.Preparing) -> list[str]:
     pool = (to.pool.data_kib, to.pool.metadata_kib, to.pool.chunk_kib) if to.pool else ()
-    return ["make_volume", to.server.disk, *to.server.volume.split("/")[2:], *map(str, (to.kib, *pool))]
+    disks = " ".join((to.server.disk, *to.server.further_disks))
+    return ["make_volume", disks, *to.server.volume.split("/")[2:], *map(str, (to.kib, *pool))]
 
 
 CALLS = {

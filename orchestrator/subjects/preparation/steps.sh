@@ -79,39 +79,3 @@ without_starting() { # NEW-UNITS COMMAND...
 	rm "$START_POLICY"
 	return $code
 }
-
-make_volume() { # DISK GROUP NAME KIB [POOL-KIB METADATA-KIB CHUNK-KIB]: the volume gets its name only when it is blank
-	local blank_disk="$1" group="$2" volume="$3" used
-	if ! is_unfinished "$blank_disk" "$group"; then
-		used=$(why_disk_is_used "$blank_disk")
-		[ -z "$used" ] || { printf '%s %s\n' "$blank_disk" "$used"; return 76; }
-		local_lvm vgcreate -q --addtag "$UNFINISHED" "$group" "$blank_disk" || return
-	fi
-	# An earlier try may have ended just before the tag was removed. The volume may have got files since then.
-	if ! lvs "$group/$volume" >/dev/null 2>&1; then
-		shift
-		local_lvm lvchange -q -ay "$group/$volume-new" 2>/dev/null || create_volume "$@" || return
-		wipefs -a -q "/dev/$group/$volume-new" || return
-		zero_samples "/dev/$group/$volume-new" && time_flushes "/dev/$group/$volume-new" || return
-		local_lvm lvrename -q "$group" "$volume-new" "$volume" || return
-	fi
-	local_lvm vgchange -q --deltag "$UNFINISHED" "$group"
-}
-
-# A disk may ignore a flush that follows no write. The first run gives a thin volume its chunk, which costs further flushes.
-time_flushes() { # BLANK-VOLUME: dd prints the time
-	zero_sectors "$1" 0 256 && LC_ALL=C dd if=/dev/zero of="$1" bs=4096 count=32 oflag=dsync conv=notrunc 2>&1
-}
-
-# On a node of a GFS2, LVM would ask lvmlockd, which may not run yet. No other node sees this disk.
-local_lvm() { "$@" --config global/use_lvmlockd=0; } # COMMAND...
-
-# A pool zeroes its new chunks, or the two copies would differ where nothing was written.
-create_volume() { # GROUP NAME KIB [POOL-KIB METADATA-KIB CHUNK-KIB]
-	local group="$1" volume="$2" volume_kib="$3" pool_kib="${4:-}" metadata_kib="${5:-}" chunk_kib="${6:-}"
-	[ -n "$pool_kib" ] || { local_lvm lvcreate -q -y -L "${volume_kib}k" -n "$volume-new" "$group"; return; }
-	local_lvm lvremove -q -y "$group" || return # the half of a pool that an earlier try has left
-	local_lvm lvcreate -q -y --type thin-pool -L "${pool_kib}k" --poolmetadatasize "${metadata_kib}k" --chunksize "${chunk_kib}k" \
-		--zero y --discards nopassdown -n "${volume}_pool" "$group" || return
-	local_lvm lvcreate -q -y --type thin -V "${volume_kib}k" --thinpool "${volume}_pool" -n "$volume-new" "$group"
-}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from orchestrator.config.sections import Config
 from orchestrator.node.lease import new_run_id
@@ -32,6 +32,16 @@ class Invocation:
     def new_run_id(self) -> str:
         """Return a name for one run that no other run has."""
         return new_run_id(self.holder, self.clock())
+
+    def with_config(self, config: Config) -> Invocation:
+        """Return the same command, with another configuration of the same nodes."""
+
+        @asynccontextmanager
+        async def connect() -> AsyncIterator[NodeScriptRunner]:
+            async with self.connect() as remote:
+                yield remote.with_config(config)
+
+        return evolve(self, config=config, connect=connect)
 
     async def look(self) -> ClusterFacts:
         """Look at every node, over connections of its own."""

@@ -1,4 +1,4 @@
-"""`up`: restore a backup, start everything, and then go to DRBD 9 and to thin pools."""
+"""`up`: restore a backup, start everything, and then go to DRBD 9, to thin pools, and onto new disks."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from orchestrator.run.progress_listener import RunOutcome
 from orchestrator.run.rolling_job import JobRequest, NodeWork
 from orchestrator.subjects.backup.nodes import nodes_with
 from orchestrator.subjects.backup.restore import restore_backup
+from orchestrator.subjects.disk.job import work_on_disks
 from orchestrator.subjects.preparation.probe import remove_sudo_rules
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.reach import reach_goal, run_to_goal
@@ -65,6 +66,8 @@ def bring_up(typed: Invocation, goal: Goal, owner: Owner, *, waits: bool, conver
         outcome = _upgrade_running_nodes(typed, goal, outcome)
     if not goal.degraded and typed.config.versions is not None:
         outcome = _convert_volumes(typed, outcome, owner, agreed=converts)
+    if not goal.degraded and typed.config.prepare.disks and not running_resyncs(goal, outcome.facts):
+        outcome = anyio.run(work_on_disks, typed, outcome)
     if not goal.degraded and typed.config.prepare.sudo_without_password is False:
         outcome = anyio.run(_end_sudo_without_password, typed, outcome)
     return outcome

@@ -11,6 +11,8 @@ from orchestrator.errors import RefusedError, failure
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import NodeShell
 from orchestrator.run.rolling_job import JobRequest, NodeWork, WorkOnNode
+from orchestrator.subjects.disk.failed_disk import remake_group, require_disks_for_new_group
+from orchestrator.subjects.disk.look import CACHE_TAG
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.files import volume_of_disk
 from orchestrator.subjects.versions.pair import VersionedPair
@@ -63,12 +65,15 @@ async def plan_rebuild(pair: VersionedPair, node: str) -> PoolRebuild:
     wanted = config.wanted_resource_state(versioned_resource(config))
     if why := refuse_erasing_without_other_copy(pair.facts, wanted, node):
         raise RefusedError(Refused(ERASE_RULE, f"rebuild the pool on {node}", *why))
+    if found.remakes_group:
+        await require_disks_for_new_group(pair.remote, node)
     job = request(_rebuilding_work(found))
     if found.is_half_rebuilt:
         return PoolRebuild(job)
     elsewhere = {at for one in pair.reports.values() if one.node != node for at in one.versions}
     lost = tuple(at for at in found.versions if at not in elsewhere)
     evidence = report.activation_failure if report and not found.is_active else "it takes no more writes"
+    evidence = "one of its disks is missing" if found.lacks_disk else evidence
     return PoolRebuild(job, found, evidence, lost)
 
 
@@ -79,6 +84,9 @@ def _rebuilding_work(shown: PoolOnDisk) -> NodeWork:
             raise failure(f"The pool on {shown.node} is not erased", seen, "type the same again")
         words = filter(None, (*shown.volume.split("/"), shown.pool))
         shell = _shell(on.remote.transport, shown.node, on.guard)
+        if shown.remakes_group:
+            await remake_group(on.remote, shell, "unmount_versions")
+            return False
         await shell.call("make its pool again", "rebuild_pool", *words, limit=REBUILD_SECONDS)
         return False
 
@@ -98,16 +106,24 @@ async def read_pool(remote: NodeScriptRunner, node: str) -> PoolOnDisk:
     shell, group = _shell(remote.transport, node), volume.partition("/")[0]
     listed, tags = [await shell.call("ask LVM", word, group) for word in ("describe_group", "layout_tags")]
     try:
-        return parse_pool(node, volume, listed, tags)
+        return parse_pool(node, volume, listed, tags, is_prepared=node in remote.config.prepare.disks)
     except (ValueError, LookupError, TypeError) as error:
         raise failure(f"The answer of LVM on {node} cannot be read", repr(error), f"type `lvs -a` on {node}") from error
 
 
-def parse_pool(node: str, volume: str, listed: str, tags: str) -> PoolOnDisk:
-    """Parse the output of the shell functions `describe_group` and `layout_tags`."""
+def parse_pool(node: str, volume: str, listed: str, tags: str, *, is_prepared: bool = False) -> PoolOnDisk:
+    """Parse the output of the shell functions `describe_group` and `layout_tags`. `is_prepared`: [prepare] names the
+    node's disks."""
     rows, name = json.loads(listed)["report"][0]["lv"], volume.partition("/")[2]
     found = PoolOnDisk(node, volume, lacks_disk=any(row["vg_missing_pv_count"] != "0" for row in rows))
     own = next((row for row in rows if row["lv_name"] == name), None)
+    if (
+        own is None
+        and is_prepared
+        and all(row["lv_name"] in (CACHE_TAG, "[lvol0_pmspare]") for row in rows)
+        and not tags
+    ):
+        return evolve(found, is_half_rebuilt=True, remakes_group=True)
     if own is None:
         return evolve(found, is_half_rebuilt=tags.startswith(f"{places.LAYOUT_TAG}={name}="))
     if not (pool := own["pool_lv"]):
@@ -116,13 +132,17 @@ def parse_pool(node: str, volume: str, listed: str, tags: str) -> PoolOnDisk:
     times = {row["lv_name"]: _time_of_snapshot(name, row["lv_name"]) for row in others}
     strangers = (row for row in others if times[row["lv_name"]] is None and not row["lv_tags"].startswith(BACKUP_TAG))
     parts = (row for row in rows if row["lv_name"] in (f"[{pool}_tdata]", f"[{pool}_tmeta]"))
+    remakes_group = is_prepared and (found.lacks_disk or any(CACHE_TAG in row["lv_name"] for row in rows))
+    ours = {name, pool, CACHE_TAG, *times}
+    beside = (row for row in rows if remakes_group and row["lv_name"] not in ours and row["lv_name"][0] != "[")
     return evolve(
         found,
         pool=pool,
         is_active=bool(own["lv_active_locally"]),
         is_broken=any(row["lv_name"] == pool and row["lv_health_status"] in BROKEN for row in rows),
         versions=tuple(sorted(at for one, at in times.items() if at and not one.endswith(places.UNFINISHED))),
-        strangers=tuple(row["lv_name"] for row in strangers),
+        strangers=tuple(dict.fromkeys(row["lv_name"] for row in (*strangers, *beside))),
+        remakes_group=remakes_group,
         is_plain=all(row["segtype"] == "linear" for row in parts),
     )
 

@@ -13,6 +13,7 @@ from orchestrator.cli.common import confirm_or_abort, require_storage_node, verb
 from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
 from orchestrator.render import make_console, print_wrapped
+from orchestrator.subjects.disk.job import work_on_disks
 from orchestrator.subjects.up_down.command import print_run_outcome
 from orchestrator.subjects.up_down.restart import roll
 from orchestrator.subjects.versions.command import json_option, open_pair, read_versions_config, yes_option
@@ -30,6 +31,8 @@ from states.subjects.versions.failed_pool import PoolOnDisk
 def rebuild_pool(obj: dict[str, Path | None], node: str, yes: bool, as_json: bool) -> int:
     """Erase the failed thin pool of NODE, make it again, and copy the data from the other node.
 
+    That is also the way to replace one of several disks, or a cache.
+
     The other node has to serve from a good copy, and keeps serving. The previous versions on NODE are lost. It asks
     first. After an interruption, type the same again."""
     config, _ = read_versions_config(obj)
@@ -40,7 +43,7 @@ def rebuild_pool(obj: dict[str, Path | None], node: str, yes: bool, as_json: boo
         if not yes:
             confirm_or_abort(f"Erase the pool on {node}?")
     with open_invocation(obj, config, quiet=False) as typed:
-        outcome = roll(typed, rebuild.request).outcome
+        outcome = anyio.run(work_on_disks, typed, roll(typed, rebuild.request).outcome)  # it may lack its cache
     print_run_outcome(config, *outcome, as_json=as_json, quiet=False, more={"lost_versions": rebuild.lost})
     return 0
 

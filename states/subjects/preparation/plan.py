@@ -10,6 +10,7 @@ from states.model.goal import Refused, Step
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_edit
 from states.model.size_format import format_size
+from states.model.sizes import MIB, internal_metadata_kib
 from states.model.state_table import choose_row
 from states.planning.plan import Plan, PlanItem
 from states.subjects.preparation.steps import TABLE, Preparing, ServerFacts, states_to_leave
@@ -27,6 +28,13 @@ def new_volume_kib(disks_kib: Sequence[int], *, has_gfs2: bool = False, has_vers
     smallest = min(disks_kib, default=0)
     kib = smallest - max(smallest // 100, EXTENT_KIB) if has_gfs2 and not has_versions else smallest * 4 // 5
     return max(kib, 0) // EXTENT_KIB * EXTENT_KIB
+
+
+def gfs2_kib_in(volume_kib: int) -> int:
+    """Return what DRBD and LVM leave of a volume. LVM begins its first extent at a stripe of a RAID, up to 64 MiB in."""
+    usable = volume_kib - internal_metadata_kib(volume_kib, 1) - min(64 * MIB, volume_kib // 32)
+    step = MIB * MIB if usable >= 100 * MIB * MIB else EXTENT_KIB
+    return max(usable, 0) // step * step
 
 
 def plan_preparation(
@@ -74,7 +82,7 @@ def _items_of(server: ServerFacts, resource: str, kib: int, *, has_versions: boo
         "user": server.sudo_asks,
         "disk": f"{server.disk} ({', '.join(about.traits)})" if about and about.traits else server.disk,
         "contents": about.contents if about else "is unused",
-        "volume": server.volume,
+        "volume": "".join((server.volume, *(f", together with {one}," for one in server.further_disks))),
         "size": format_size(kib) + (f", in a thin pool of {format_size(pool.data_kib)}" if pool else ""),
     }
     items: list[PlanItem] = []

@@ -51,6 +51,7 @@ class ServerFacts:
     disk_kib: int = 0
     disk_unfit: str = ""  # why the volume cannot be made on it
     disk_description: DiskDescription | None = None  # None for a disk whose volume group is ours already
+    further_disks: tuple[str, ...] = ()  # `disk_kib` counts them, too
 
 
 @frozen

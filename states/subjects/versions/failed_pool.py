@@ -25,12 +25,13 @@ class PoolOnDisk:
     is_plain: bool = True
     lacks_disk: bool = False
     is_half_rebuilt: bool = False
+    remakes_group: bool = False  # [prepare] names its disks, and one is missing or is a cache
     is_broken: bool = False  # it is active, but read-only or failed
 
     @property
     def works(self) -> bool:
         """Whether the volume can be used."""
-        return self.is_active and not self.is_broken
+        return self.is_active and not self.is_broken and not self.lacks_disk
 
 
 def refuse_to_erase(found: PoolOnDisk, report: GuardReport | None) -> Refused | None:
@@ -41,9 +42,15 @@ def refuse_to_erase(found: PoolOnDisk, report: GuardReport | None) -> Refused | 
 
 def _why_not_erased(found: PoolOnDisk, report: GuardReport | None) -> tuple[str, Advice] | None:
     node, group = found.node, found.volume.partition("/")[0]
-    if found.lacks_disk:
+    if found.lacks_disk and not found.remakes_group:
         seen = f"a disk of the group {group} on {node} is missing"
-        return seen, advise_decision("bring that disk back, or replace it", "Replacing one of several disks")
+        words = "bring that disk back, or name the disks of that node in [prepare]"
+        return seen, advise_decision(words, "Replacing one of several disks")
+    if found.remakes_group and found.strangers:
+        seen = f"the group {group} also has {', '.join(found.strangers)}, which no copy would bring back"
+        return seen, advise_decision("save those volumes, and remove them", "Replacing one of several disks")
+    if found.lacks_disk:
+        return None
     if found.is_half_rebuilt:
         return None
     if not found.pool:
@@ -56,7 +63,7 @@ def _why_not_erased(found: PoolOnDisk, report: GuardReport | None) -> tuple[str,
     if found.strangers:
         seen = f"the pool also has {', '.join(found.strangers)}, which no copy would bring back"
         return seen, advise_decision("repair the pool, or give those volumes up", "thin-pool-inactive")
-    if not found.is_plain:
+    if not found.is_plain and not found.remakes_group:
         seen = "LVM stripes, mirrors or caches the pool, and the new one would not be like that"
         return seen, advise_decision("make the pool by hand", "Replacing one of several disks")
     return None

@@ -38,13 +38,16 @@ def holds_versions(pool_kib: int, volume_kib: int) -> bool:
     return (pool_kib - volume_kib) * 1024 > least_free_bytes(PoolLevel.LOW, pool_kib * 1024)
 
 
-def pool_layout(room_kib: int) -> PoolLayout:
+def pool_layout(room_kib: int, present: PoolLayout | None = None) -> PoolLayout:
     """Return the layout of a pool that fits into `room_kib`. Its chunks are larger only if the metadata needs that,
     because the first write to a chunk copies all of it. A hundredth of the room stays free, so that a pool that has run
-    full can be extended."""
+    full can be extended. `present`: the pool that grows, and keeps its chunks."""
     chunk = SMALL_POOLS_CHUNK_KIB if room_kib < SMALL_POOL_KIB else CHUNK_KIB
     while (needed := room_kib // chunk * METADATA_BYTES_PER_CHUNK // 1024) > MOST_METADATA_KIB:
         chunk *= 2
+    if present is not None:
+        chunk = present.chunk_kib
+        needed = max(min(room_kib // chunk * METADATA_BYTES_PER_CHUNK // 1024, MOST_METADATA_KIB), present.metadata_kib)
     metadata = -(-max(needed, LEAST_METADATA_KIB) // EXTENT_KIB) * EXTENT_KIB
     data = room_kib - max(room_kib // 100, 3 * EXTENT_KIB) - 2 * metadata
     return PoolLayout(max(data, 0) // EXTENT_KIB * EXTENT_KIB, metadata, chunk)

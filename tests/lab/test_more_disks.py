@@ -1,0 +1,127 @@
+"""A pair as `init` makes it gets a disk and a cache, and loses each again, while a client writes."""
+
+from __future__ import annotations
+
+import re
+from contextlib import contextmanager
+
+import pytest
+
+from fixtures.lab import LabSpec
+from fixtures.lab.layout import CLIENT
+from tests.lab import working_day_support as day
+from tests.lab.cluster import DISK, N1, N2, booted
+from tests.lab.office import Writer, until
+from tests.lab.task_pages import type_here
+from tests.lab.versions_support import serving
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+
+SPEC = LabSpec(flavour="full", memory=1200, disk=1024, disks=3, client=True)
+SECOND, FAST = "/dev/ubdc", "/dev/ubdd"
+SHARE = "/srv/files/files"
+
+
+@contextmanager
+def office(folder, layout):
+    with booted(folder / "lab", SPEC) as lab:
+        pair = day.describe_pair(lab, folder, layout)
+        day.start_pair(pair)
+        login = f"user={day.USER},password={day.PASSWORD},hard"
+        lab.run(CLIENT, f"mount -t cifs -o {login} //{day.ADDRESSES[layout][-1]}/files /mnt", check=True)
+        writer = Writer(pair, "/mnt")
+        writer.start()
+        yield pair, writer
+
+
+@pytest.fixture(scope="module", params=list(day.ADDRESSES))
+def served(request, tmp_path_factory):
+    with office(tmp_path_factory.mktemp("disks"), request.param) as made:
+        yield made
+
+
+def write_key(pair, key, value):
+    """For both nodes, in [prepare]. None removes it."""
+    text = re.sub(rf"(?m)^{key}\..*\n", "", pair.at.read_text())
+    lines = "".join(f"{key}.{node} = {value}\n" for node in (N1, N2) if value)
+    pair.at.write_text(text.replace("[prepare]\n", f"[prepare]\n{lines}"))
+
+
+def typed(pair, line):
+    print(said := day.type_and_succeed(pair, line))
+    return said
+
+
+def size_mib(pair):
+    return int(pair.sh(serving(pair), f"df -m --output=size {SHARE}").split()[1])
+
+
+def cached_nodes(pair):
+    return {node for node, said in pair.both("dmsetup table --target writecache").items() if "writecache" in said}
+
+
+def assert_is_whole(pair, writer):
+    print(f"the client waited for {writer.longest_pause():.1f} s")
+    typed(pair, "orchestrate verify r0")
+    assert type_here(pair, "orchestrate plan").code == 0
+    writer.assert_nothing_is_lost(serving(pair))
+
+
+def test_a_used_disk_of_one_node_changes_neither(served):
+    pair, _ = served
+    pair.lab.run(N2, f"mkfs.ext4 -q {SECOND}", check=True)
+    write_key(pair, "disks", f'["{DISK}", "{SECOND}"]')
+    said = type_here(pair, "orchestrate up")
+    assert (said.code, f"{SECOND} on {N2} has data: ext4" in " ".join(said.err.split())) == (3, True), said
+    assert pair.sh(N1, f"wipefs {SECOND}") == ""
+    pair.lab.run(N2, f"wipefs -a {SECOND}", check=True)
+
+
+def test_the_pair_grows_onto_one_more_disk(served):
+    pair, writer = served
+    before = size_mib(pair)
+    write_key(pair, "disks", f'["{DISK}", "{SECOND}"]')
+    assert "The replicated volume grows to 1.6 GiB" in " ".join(type_here(pair, "orchestrate plan").out.split())
+    typed(pair, "orchestrate up")
+    assert size_mib(pair) > 1.9 * before
+    day.take_version(pair)
+    assert_is_whole(pair, writer)
+
+
+def test_a_cache_keeps_what_was_confirmed_at_a_power_cut(served):
+    pair, writer = served
+    write_key(pair, "cache", f'"{FAST}"')
+    typed(pair, "orchestrate up")
+    assert cached_nodes(pair) == {N1, N2}
+    assert set(pair.both("blockdev --getss /dev/pair/r0").values()) == {"512\n"}
+    writer.longest_pause()
+    pair.lab.power_off(node := serving(pair))
+    writer.longest_pause()
+    pair.lab.power_on(node)
+    until(lambda: type_here(pair, "orchestrate plan").code == 0, "the node is back")
+    assert cached_nodes(pair) == {N1, N2}
+    assert_is_whole(pair, writer)
+
+
+@pytest.mark.parametrize("number", [3, 2], ids=["the cache", "the second disk"])
+def test_a_node_that_has_lost_a_disk_is_copied_again(served, number):
+    pair, writer = served
+    pair.lab.power_off(N2)
+    image = next((pair.folder / "lab").glob(f"**/{N2}/disk{number}.img"))
+    with image.open("r+b") as file:
+        file.truncate(0)
+        file.truncate(SPEC.disk << 20)
+    pair.lab.power_on(N2)
+    until(lambda: f"rebuild-pool {N2}" in type_here(pair, "orchestrate status").out, "`status` names the way on")
+    assert pair.sh(N2, "ls /dev/pair/r0 2>/dev/null") == "", "no old data is offered to DRBD"
+    typed(pair, f"orchestrate rebuild-pool {N2} --yes")
+    assert cached_nodes(pair) == {N1, N2}
+    assert_is_whole(pair, writer)
+
+
+def test_the_cache_goes_with_its_key(served):
+    pair, writer = served
+    write_key(pair, "cache", None)
+    typed(pair, "orchestrate up")
+    assert (cached_nodes(pair), set(pair.both(f"wipefs {FAST}").values())) == (set(), {""})
+    assert_is_whole(pair, writer)
