@@ -23,7 +23,7 @@ SUBJECTS = (
     # the file server
     *("samba", "ctdb", "settings", "shares", "flusher", "users", "domain", "discovery", "nfs", "exports"),
     # the files
-    *("clients", "contents", "placing", "snapshots", "versions", "audit", "ransomware", "backup", "fsck"),
+    *("clients", "contents", "placing", "snapshots", "versions", "recycle", "audit", "ransomware", "backup", "fsck"),
     # running the pair
     *("adoption", "up_down", "installation", "comparison", "rehearsal", "drill", "updates", "ups", "speed"),
 )

@@ -3,35 +3,20 @@
 from __future__ import annotations
 
 import re
-from contextlib import contextmanager
 
 import pytest
 
-from fixtures.lab import LabSpec
-from fixtures.lab.layout import CLIENT
 from tests.lab import working_day_support as day
-from tests.lab.cluster import DISK, N1, N2, booted
-from tests.lab.office import Writer, until
+from tests.lab.cluster import DISK, N1, N2
+from tests.lab.growing_office_support import SPEC, office, typed
+from tests.lab.office import until
 from tests.lab.task_pages import type_here
 from tests.lab.versions_support import serving
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
-SPEC = LabSpec(flavour="full", memory=1200, disk=1024, disks=3, client=True)
 SECOND, FAST = "/dev/ubdc", "/dev/ubdd"
 SHARE = "/srv/files/files"
-
-
-@contextmanager
-def office(folder, layout):
-    with booted(folder / "lab", SPEC) as lab:
-        pair = day.describe_pair(lab, folder, layout)
-        day.start_pair(pair)
-        login = f"user={day.USER},password={day.PASSWORD},hard"
-        lab.run(CLIENT, f"mount -t cifs -o {login} //{day.ADDRESSES[layout][-1]}/files /mnt", check=True)
-        writer = Writer(pair, "/mnt")
-        writer.start()
-        yield pair, writer
 
 
 @pytest.fixture(scope="module", params=list(day.ADDRESSES))
@@ -45,11 +30,6 @@ def write_key(pair, key, value):
     text = re.sub(rf"(?m)^{key}\..*\n", "", pair.at.read_text())
     lines = "".join(f"{key}.{node} = {value}\n" for node in (N1, N2) if value)
     pair.at.write_text(text.replace("[prepare]\n", f"[prepare]\n{lines}"))
-
-
-def typed(pair, line):
-    print(said := day.type_and_succeed(pair, line))
-    return said
 
 
 def size_mib(pair):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from posixpath import commonpath
@@ -26,6 +27,7 @@ from orchestrator.subjects.audit.deleters import CLOCK_ERROR_SECONDS, WAIT_SECON
 from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.audit.log import Search, fold
 from orchestrator.subjects.flusher.samba_lines import is_audited
+from orchestrator.subjects.recycle.restore import find_in_bin
 from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.command import json_option, read_versions_config, shown
 from orchestrator.subjects.versions.node_commands import run_on_node
@@ -200,6 +202,9 @@ async def _way_back(remote: NodeScriptRunner, search: Search, found: Found) -> W
     config, typed, (mount, *names) = remote.config, as_typed(remote.config, path), path.split("/")
     pair, bring_back = await look_at_versions(remote), "To bring back what was deleted last"
     listing = ("orchestrate", "versions", "list", typed)
+    with suppress(StepFailedError):  # the versions may still have it, and their failure is told below
+        if (await find_in_bin(pair, PathInMount(mount, tuple(names)), since=began - CLOCK_ERROR_SECONDS)).count:
+            return WayBack(bring_back, ("orchestrate", "versions", "restore", typed), restores=True)
     if (at := max((one for one in pair.versions if one <= began), default=None)) is None:
         from_backup = WayBack(bring_back, ("orchestrate", "backups", "restore", typed), restores=True)
         return from_backup if config.backup.repository else WayBack()

@@ -53,11 +53,12 @@ def rpc_daemon_files(config: Config) -> Iterator[NodeFile]:
 # Tells whether a node's shares differ from cluster.toml only by safeguards that they lack. `up` adds those unasked.
 
 
-MODULES = ("fileid", "full_audit", "syncops")
+MODULES = ("fileid", "full_audit", "recycle", "syncops")
 SAFEGUARD = re.compile(
     rf"full_audit:(prefix = {MARK}\|.*|success = .*|failure = none|syslog = no)"
     r"|strict sync = yes|sync always = yes|syncops:onmeta = no|smb encrypt = desired"
     rf"|veto files = /{re.escape('/'.join(HIDDEN_FOLDERS))}/"
+    r"|recycle:\w+ = .*"
     r"|socket options = .*TCP_USER_TIMEOUT=\d+"
     r"|include = \S+/(audit|flusher|ransomware)/\S+"
     rf"|include = {re.escape(PLACES['CLOSED_CONF'])}"

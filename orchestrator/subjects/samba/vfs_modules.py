@@ -8,6 +8,7 @@ from attrs import frozen
 
 from orchestrator.config import Config
 from orchestrator.subjects.flusher.samba_lines import report_lines, takes_modules
+from orchestrator.subjects.recycle.samba_lines import recycle_lines
 from orchestrator.subjects.shares.access import admins_of
 from orchestrator.subjects.shares.section import ShareSection
 from orchestrator.subjects.shares.validate import option_id
@@ -53,6 +54,12 @@ def _windows_rights(_config: Config, share: ShareSection) -> VfsPart:
     return VfsPart(("acl_xattr",)) if share.is_managed else VfsPart()
 
 
+def _recycle_bin(config: Config, share: ShareSection) -> VfsPart:
+    """It follows acl_xattr, which deletes as root where only a Windows ACL allows that."""
+    lines = recycle_lines(config, share)
+    return VfsPart(("recycle",), lines) if lines else VfsPart()
+
+
 def _flush_at_close(config: Config, share: ShareSection) -> VfsPart:
     """Return the module and options for a share with `sync`. syncops flushes a file at its close, with its size, its
     times, and what the server has copied into it. Changes of names are left to the mount and the flusher, because the
@@ -68,6 +75,7 @@ PARTS: tuple[Callable[[Config, ShareSection], VfsPart], ...] = (
     _streams,
     _previous_versions,
     _windows_rights,
+    _recycle_bin,
     _flush_at_close,
 )
 """In the order in which a request passes them. Each gives an empty part if cluster.toml does not ask for its subject."""

@@ -6,6 +6,7 @@ from attrs import Factory, frozen
 
 STATE_FOLDER = ".orchestrate"
 """At the top of a mount. It has the file server's own state, which no client may reach."""
+BIN_NAMES = (STATE_FOLDER, "bin")
 HIDDEN_FOLDERS = (STATE_FOLDER, ".ctdb", "lost+found")
 SHARES_GROUP, SHARES_GID = "smb-shares", 60999
 """The number is stored with the files. Neither `groupadd` nor systemd gives it away by itself."""

@@ -10,10 +10,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mappin
 from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 import anyio
 import click
+from attrs import evolve
 
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
@@ -25,6 +26,7 @@ from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError, failure
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job import JobSite
+from orchestrator.subjects.recycle.restore import InBin, find_in_bin, take_from_bin
 from orchestrator.subjects.versions.copy_back import CHANGED, DELETED, FAILED, HIDDEN, KEPT, NEW
 from orchestrator.subjects.versions.files import guard_settings
 from orchestrator.subjects.versions.hide import hide, read_lists, unhide
@@ -205,13 +207,22 @@ def _not_asked_lines(pair: VersionedPair) -> list[str]:
     return [f"{node} could not be asked, and may have other versions." for node in pair.not_asked]
 
 
+def _lines_of_bin(place: PathInMount, in_bin: InBin) -> list[str]:
+    if not in_bin.count:
+        return []
+    paths = [] if in_bin.is_file else [f"  {shown(path)}" for path in in_bin.paths_as_typed(place)]
+    more = [f"  and {in_bin.count - len(paths)} more"] if 0 < len(paths) < in_bin.count else []
+    return [in_bin.describe(), *paths, *more]
+
+
 async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[str]]:
     async with open_pair(config) as pair:
         place, rows = await pair.history_of(place)
-    lines = list(history_lines(rows))
+        in_bin = await find_in_bin(pair, place)
+    lines = [*history_lines(rows), *_lines_of_bin(place, in_bin)]
     lines += _similar_lines(place, rows[-1].pop("similar", ()))
     lines += _not_asked_lines(pair)
-    return {"versions": rows[:-1], "now": rows[-1]}, lines
+    return {"versions": rows[:-1], "now": rows[-1], "in_bin": in_bin.count}, lines
 
 
 # -- restore -----------------------------------------------------------------------------------------------------------
@@ -236,8 +247,9 @@ def _last_version_before_deletion(pair: VersionedPair, source: PathInMount, rows
 
 async def _find_source(
     pair: VersionedPair, source: PathInMount, to: PathInMount | None, typed: str, time: str | None
-) -> tuple[PathInMount, int]:
-    """Return the path as the server spells it, and the version to restore it from. Raises ConfigError."""
+) -> tuple[PathInMount, int | None, InBin]:
+    """Return the path as the server spells it, the version to restore it from, and what the recycle bin has that is
+    newer. No version is needed for a file that the bin has. Raises ConfigError."""
     spelled, rows = await pair.history_of(source)
     unfinished = time_of_unfinished_restore(pair.facts, JobKind.RESTORE, spelled.typed, (to or spelled).typed)
     if time is None and unfinished:
@@ -248,10 +260,16 @@ async def _find_source(
                 f"be asked.\n  Name another one with --at TIME. To list them: orchestrate versions list"
             )
         click.echo("This continues the restore that was interrupted.", err=True)
+    in_bin = InBin()
+    if time is None and not rows[-1]["kind"]:
+        last_version = max((row["at"] for row in rows if row["kind"]), default=0)
+        in_bin = await find_in_bin(pair, spelled, since=last_version)
+        if in_bin.is_file or (in_bin.count and not last_version):
+            return spelled, None, evolve(in_bin, since=0)
     at = version_at(pair.versions, time) if time else _last_version_before_deletion(pair, spelled, rows, typed)
     for line in _not_asked_lines(pair):
         click.echo(f"warning: {line}", err=True)
-    return spelled, at
+    return spelled, at, in_bin
 
 
 def _check_target(source: PathInMount, target: PathInMount, *, delete: bool) -> None:
@@ -311,10 +329,12 @@ def changes_to_json(changes: dict[str, Any]) -> dict[str, object]:
     }
 
 
-def _print_restored(pair: VersionedPair, path: str, at: int, changes: dict[str, Any]) -> None:
+def _print_restored(pair: VersionedPair, path: str, at: int, changes: dict[str, Any], in_bin: InBin) -> None:
     part = "only a part of " if FAILED in changes["counts"] else ""
     done = f"Restored {part}{shown(path)} from the version of {format_time(at)}."
     click.echo("\n".join((done, *lines_of_changes(changes, {kind: PLANNED[kind] for kind in (HIDDEN, FAILED)}))))
+    if in_bin.count:
+        click.echo(f"{_count(in_bin.count, 'file')} came from the recycle bin, which had the last state.")
     if pair.is_stopped:
         command = "ransomware end" if pair.kept else "versions resume"
         click.echo(add_current_config_flag(f"Clients can still only read. To let them write: orchestrate {command}"))
@@ -332,7 +352,7 @@ def shown(path: str) -> str:
     "time",
     metavar="TIME",
     help='The last version up to then: "2030-05-17 14:00", or the end of a day: 2030-05-17. '
-    "Default, if PATH was deleted: the last version that has it.",
+    "Default, if PATH was deleted: the recycle bin, or the last version that has it.",
 )
 @click.option("--to", metavar="PATH", help="Restore under this name, and leave PATH as it is.")
 @click.option("--delete", is_flag=True, help="Also delete the files that the version does not have.")
@@ -367,13 +387,64 @@ def restore(
     source, target = parse_path(config, path), parse_path(config, path if to is None else to)
     _check_request(source, None if to is None else target, time, delete=delete)
 
-    async def compare() -> tuple[VersionedPair, RestoreRequest, dict[str, Any]]:
+    async def compare() -> tuple[VersionedPair, RestoreRequest, dict[str, Any] | None, InBin]:
         async with open_pair(config) as pair:
-            spelled, at = await _find_source(pair, source, None if to is None else target, path, time)
-            request = RestoreRequest(spelled, spelled if to is None else target, at, delete, discard_newer, with_hidden)
-            return pair, request, await run_with_busy_notice("comparing the files", partial(request.compare, pair))
+            spelled, at, in_bin = await _find_source(pair, source, None if to is None else target, path, time)
+            place = spelled if to is None else target
+            request = RestoreRequest(spelled, place, at or 0, delete, discard_newer, with_hidden)
+            if at is None:
+                return pair, request, None, in_bin
+            changes = await run_with_busy_notice("comparing the files", partial(request.compare, pair))
+            return pair, request, changes, in_bin
 
-    pair, request, changes = anyio.run(compare)
+    pair, request, changes, in_bin = anyio.run(compare)
+    if in_bin.count and not (as_json and (only_plan or yes)):
+        click.echo("\n".join(_lines_of_bin(request.source, in_bin)), err=as_json)
+    manner = _Manner(only_plan, yes, as_json)
+    if changes is None:
+        return _restore_from_bin(obj, config, request, in_bin, manner)
+    return _restore_from_version(obj, pair, settings, request, changes, in_bin, manner)
+
+
+class _Manner(NamedTuple):
+    only_plan: bool
+    yes: bool
+    as_json: bool
+
+
+def _take_from_bin(obj: dict[str, Path | None], config: Config, request: RestoreRequest, found: InBin) -> InBin:
+    take_out = partial(take_from_bin, source=request.source, target=request.target, since=found.since)
+    return carry_out_job(obj, config, take_out, notice="restoring") if found.count else found
+
+
+def _restore_from_bin(
+    obj: dict[str, Path | None], config: Config, request: RestoreRequest, found: InBin, manner: _Manner
+) -> int:
+    only_plan, yes, as_json = manner
+    if not (only_plan or yes):
+        confirm_or_abort(f"Restore {_count(found.count, 'file')}?")
+    taken = found if only_plan else _take_from_bin(obj, config, request, found)
+    if as_json:
+        nothing = changes_to_json({"counts": {}, "written_bytes": 0, "listed": ()})
+        click.echo(json.dumps({"done": not only_plan, "at": None, "from_bin": taken.count, **nothing}))
+    elif not only_plan:
+        click.echo(f"Restored {_count(taken.count, 'file')} from the recycle bin: {shown(request.target.typed)}")
+    if left := found.count - taken.count:
+        click.echo(f"Not restored, because another file has that name now, or the bin has given way: {left}", err=True)
+        return StepFailedError.code
+    return SOMETHING_TO_DO if only_plan else 0
+
+
+def _restore_from_version(
+    obj: dict[str, Path | None],
+    pair: VersionedPair,
+    settings: GuardSettings,
+    request: RestoreRequest,
+    changes: dict[str, Any],
+    in_bin: InBin,
+    manner: _Manner,
+) -> int:
+    (only_plan, yes, as_json), config = manner, pair.remote.config
     at = request.at
     count = sum(changes["counts"].get(kind, 0) for kind in (NEW, CHANGED, DELETED))
     if not (as_json and (only_plan or yes)):
@@ -388,14 +459,15 @@ def restore(
         with progress_bars(in_bytes=False) as progress:
             copy_back = partial(request.carry_out, settings=settings, plan=changes, show=partial(progress, "restoring"))
             changes = carry_out_job(obj, config, copy_back)
+        in_bin = _take_from_bin(obj, config, request, in_bin)
     elif not only_plan and FAILED not in changes["counts"]:
         note_complete_restore(obj, config, JobKind.RESTORE, request.arguments, pair.facts)
     if as_json:
-        click.echo(json.dumps({"done": not only_plan, "at": at, **changes_to_json(changes)}))
+        click.echo(json.dumps({"done": not only_plan, "at": at, "from_bin": in_bin.count, **changes_to_json(changes)}))
     elif not count:
         click.echo("Nothing is left that can be restored.")
     elif not only_plan:
-        _print_restored(pair, to or path, at, changes)
+        _print_restored(pair, request.target.typed, at, changes, in_bin)
     if only_plan and count:
         return SOMETHING_TO_DO
     return StepFailedError.code if FAILED in changes["counts"] else 0

@@ -20,6 +20,7 @@ from attrs import Factory, asdict, define, evolve
 from orchestrator.config.on_node_paths import NODE_CONFIG
 from orchestrator.subjects.ransomware.protection import Protection
 from orchestrator.subjects.ransomware.version_check import VersionCheck
+from orchestrator.subjects.recycle.keeper import BinKeeper
 from orchestrator.subjects.versions import places, room_records, writers
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.background import BackgroundWork, log
@@ -112,6 +113,7 @@ class PoolGuard:
     check: VersionCheck = Factory(lambda self: VersionCheck(self.protection), takes_self=True)
     hidden: HiddenExchange = Factory(lambda self: HiddenExchange(self.settings, self.node), takes_self=True)
     write_stop: WriteStop = Factory(lambda self: WriteStop(self.settings, self.node, self.protection), takes_self=True)
+    bins: BinKeeper = Factory(lambda self: BinKeeper(self.settings), takes_self=True)
     _releasing: BackgroundWork = Factory(lambda: BackgroundWork(1))
     _resuming: BackgroundWork = Factory(lambda: BackgroundWork(5))
     _tidying: BackgroundWork = Factory(lambda: BackgroundWork(30))
@@ -259,6 +261,7 @@ class PoolGuard:
         else:
             self._activating.failure = ""
             self._activating.rests_until = math.inf
+        self.bins.turn(is_clock_doubted=self._is_clock_doubted())
         self._write_report(volume)
 
     def _show_protection_the_versions(self, volume: ThinVolume | None) -> None:
@@ -289,7 +292,8 @@ class PoolGuard:
         return is_first or time.monotonic() - self._due_since >= SECOND_NODE_SECONDS
 
     def _write_report(self, volume: ThinVolume | None) -> None:
-        jobs = (self._releasing, self._resuming, self.write_stop, self._tidying, self.hidden, self._keeping_discards)
+        own_work = self._releasing, self._resuming, self.write_stop, self._tidying
+        jobs = (*own_work, self.hidden, self._keeping_discards, self.bins.work)
         failures = self._stop_failure, *(job.failure for job in jobs), self.protection.failure, self.check.failure
         standing = (evolve(one, touches=(), cut=(), examples=one.examples[:1]) for one in self.protection.incidents)
         report = {

@@ -36,6 +36,9 @@ class VersionsSection:
     """For so long each node keeps
     [who has changed, moved or deleted which file](../guide/everyday.md#who-deleted-or-moved-it). 0: no such log is
     kept."""
+    recycle_days: Annotated[int, DAYS, Range(0, 365)] = 14
+    """For so long [the recycle bin](../guide/versions.md#the-recycle-bin) keeps the files that SMB clients delete. 0:
+    there is none."""
 
     @property
     def stops_for_protected(self) -> bool:

@@ -1,0 +1,1 @@
+"""The recycle bin: Samba moves deleted files into it, the guard empties it, and `versions restore` reads it."""

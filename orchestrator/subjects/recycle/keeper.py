@@ -1,0 +1,43 @@
+"""The part of a node's guard that makes the recycle bins, and empties them."""
+
+from __future__ import annotations
+
+import math
+import time
+
+from attrs import Factory, define
+
+from orchestrator.subjects.recycle.bin import LOW_SHARE, empty_bin, make_bin, missing_bytes
+from orchestrator.subjects.versions.background import BackgroundWork
+from orchestrator.subjects.versions.settings import GuardSettings
+from orchestrator.subjects.versions.store import mount_points
+
+EXPIRY_SECONDS = 6 * 3600.0
+"""Between two searches for old files. Each reads the whole bin."""
+
+
+@define
+class BinKeeper:
+    """It works in a thread, because a mount can hang."""
+
+    settings: GuardSettings
+    work: BackgroundWork = Factory(lambda: BackgroundWork(60))
+    _searched_at: dict[str, float] = Factory(dict)
+
+    def turn(self, *, is_clock_doubted: bool) -> None:
+        """Call this every few seconds."""
+        self.work.start(lambda: self._keep(is_clock_doubted=is_clock_doubted))
+
+    def _keep(self, *, is_clock_doubted: bool) -> None:
+        days, mounted = self.settings.rules.recycle_days, mount_points()
+        for mount in (one.real_path for one in self.settings.mounts):
+            if mount not in mounted:
+                self._searched_at.pop(mount, None)
+                continue
+            if days and mount not in self._searched_at:
+                make_bin(mount)
+            # a node that has just taken over has better things to do than that search
+            is_due = time.monotonic() - self._searched_at.setdefault(mount, time.monotonic()) > EXPIRY_SECONDS
+            if is_due or missing_bytes(mount, LOW_SHARE) > 0:
+                empty_bin(mount, -math.inf if is_clock_doubted else time.time() - days * 86400)
+                self._searched_at[mount] = time.monotonic()

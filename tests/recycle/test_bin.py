@@ -1,0 +1,108 @@
+"""The recycle bin on a real folder, filled as Samba fills it."""
+
+import os
+import time
+
+import pytest
+
+from orchestrator.subjects.recycle import bin as recycle
+from orchestrator.subjects.recycle import on_node
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the bin belongs to root and the shares' group")
+
+
+@pytest.fixture
+def mount(tmp_path):
+    recycle.make_bin(str(tmp_path))
+    (tmp_path / "files").mkdir()
+    (tmp_path / "files").chmod(0o2770)
+    return tmp_path
+
+
+def delete(mount, path, text="old"):
+    """Returns when the clock of the file system has moved on."""
+    kept = mount / ".orchestrate/bin" / path
+    kept.parent.mkdir(parents=True, exist_ok=True)
+    kept.write_text(text)
+    os.chown(kept, 1234, 60999)
+    while mount.stat().st_ctime <= kept.stat().st_ctime:
+        os.utime(mount)
+    return kept.stat().st_ctime
+
+
+def take_out(mount, source, target=None, since=0):
+    return on_node.take_out(str(mount), source.split("/"), (target or source).split("/"), since)
+
+
+def left_in_bin(mount):
+    top = mount / ".orchestrate/bin"
+    return sorted(str(path.relative_to(top)) for path in top.rglob("*"))
+
+
+def test_the_last_state_comes_back_with_its_owner_and_a_folder_that_its_users_can_write(mount):
+    delete(mount, "files/new/a.odt", "first")
+    delete(mount, "files/new/Copy #1 of a.odt", "second")
+    assert take_out(mount, "files/new/a.odt")["count"] == 1
+    back, folder = mount / "files/new/a.odt", (mount / "files/new").stat()
+    assert (back.read_text(), back.stat().st_uid, folder.st_uid, folder.st_mode & 0o7777) == (
+        "second",
+        1234,
+        1234,
+        0o2770,
+    )
+
+
+def test_a_search_moves_nothing_and_ignores_letter_case(mount):
+    delete(mount, "files/Offer.odt")
+    found = on_node.take_out(str(mount), ["files", "offer.ODT"], None, 0)
+    assert (found["listed"], found["is_file"], list((mount / "files").iterdir())) == (["files/Offer.odt"], True, [])
+
+
+def test_a_folder_comes_back_under_another_name(mount):
+    for path in ("files/d/a", "files/d/e/b", "files/dd/c"):
+        delete(mount, path)
+    take_out(mount, "files/d", "files/copy")
+    files = (path for path in (mount / "files").rglob("*") if path.is_file())
+    assert sorted(str(path.relative_to(mount)) for path in files) == ["files/copy/a", "files/copy/e/b"]
+
+
+def test_only_a_file_from_the_version_is_replaced(mount):
+    version_at = delete(mount, "files/d/deleted-before-the-version")
+    (mount / "files/d").mkdir()
+    for name, written_at in (("restored", version_at - 60), ("saved-meanwhile", version_at + 60)):
+        delete(mount, f"files/d/{name}", "from the bin")
+        (mount / "files/d" / name).write_text("there")
+        os.utime(mount / "files/d" / name, (written_at, written_at))
+    take_out(mount, "files/d", since=version_at)
+    found = {path.name: path.read_text() for path in (mount / "files/d").iterdir()}
+    assert found == {"restored": "from the bin", "saved-meanwhile": "there"}
+
+
+def test_no_link_is_followed(mount, tmp_path_factory):
+    outside = tmp_path_factory.mktemp("outside")
+    (outside / "secret").write_text("")
+    delete(mount, "files/d/a")
+    (mount / "files/d").symlink_to(outside)
+    (mount / ".orchestrate/bin/files/link").symlink_to(outside)
+    with pytest.raises(OSError, match=r"Not a directory|symbolic links"):
+        take_out(mount, "files/d/a")
+    recycle.empty_bin(str(mount), time.time() + 1)
+    assert ([path.name for path in outside.iterdir()], left_in_bin(mount)) == (["secret"], [])
+
+
+@pytest.mark.parametrize(
+    ("free_blocks", "is_old", "left"),
+    [
+        (50, False, ["a/1", "b/2", "b/3"]),
+        (50, True, ["b/2", "b/3"]),
+        (15, False, ["a/1", "b/2", "b/3"]),
+        (14, False, ["b/3"]),
+    ],
+)
+def test_it_empties_by_age_and_gives_way_oldest_first(mount, monkeypatch, free_blocks, is_old, left):
+    times = [delete(mount, path, "abc") for path in ("a/1", "b/2", "b/3")]
+    monkeypatch.setattr(
+        os, "statvfs", lambda _: os.statvfs_result((1, 1, 100, free_blocks, free_blocks, 0, 0, 0, 0, 255))
+    )
+    recycle.empty_bin(str(mount), times[is_old])
+    assert left_in_bin(mount) == sorted({*left, *(path[0] for path in left)})
