@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.subjects import SUBJECTS
+from states.subjects import SUBJECTS
 from tests.project.rooms_support import named
 
 HERE = Path(__file__).parents[2]
@@ -23,6 +23,7 @@ ROOMS = {
     "states.diagnosis": "why it does not go on, and what to type",
     "states.planning": "what to do next",
     "states.health": "what is served, and what is wrong",
+    "states.history": "what has happened to a pair",
     "states.watch": "what a supervisor makes of it",
     "orchestrator.text": "text made fit to print",
     "orchestrator": "errors, commands, transport, durable files",
@@ -35,7 +36,6 @@ ROOMS = {
     "orchestrator.drbd": "DRBD: looks, files and steps",
     "orchestrator.node": "round trips to one node, its lease and its records",
     "orchestrator.node.follow": "streams that report a node's changes",
-    "orchestrator.subjects.adoption": "what nodes say of a cluster that exists already",
     "orchestrator.run": "one run towards one goal",
     "orchestrator.render": "what people see",
     "orchestrator.supervisor.observe": "what nodes say, as one picture",
@@ -155,7 +155,7 @@ def test_a_node_is_called_in_one_way():
 
 
 def test_each_subject_is_in_the_list():
-    folders = {path.parent.name for path in (HERE / "orchestrator/subjects").glob("*/__init__.py")}
+    folders = {path.parent.name for path in HERE.glob("*/subjects/*/__init__.py")}
     assert sorted(SUBJECTS) == sorted(folders)
 
 
