@@ -17,9 +17,9 @@ from orchestrator.cli.journal import journals_on_this_machine
 from orchestrator.cli.moments import FORMS, MomentOption
 from orchestrator.config import Config, load
 from orchestrator.errors import ConfigError
-from orchestrator.node.history import NodeHistoryError, as_stored, read_history, read_history_on_node
 from orchestrator.node_call import ask_each
 from orchestrator.render import make_console
+from orchestrator.run.history import NodeHistoryError, as_stored, read_history, read_history_on_node
 from orchestrator.run.journal import JournalError, records_newest_first
 from orchestrator.text.wrap_text import wrap_to_width
 from orchestrator.web.history_json import history_to_json

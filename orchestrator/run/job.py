@@ -12,10 +12,10 @@ import anyio
 from attrs import define, evolve, field, frozen
 
 from orchestrator.errors import OrchestrateError, StepFailedError
-from orchestrator.node.history import NodeHistoryError, append_history_on_node
 from orchestrator.node.lease import new_run_id, own_user_and_host
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each
+from orchestrator.run.history import NodeHistoryError, append_history_on_node
 from orchestrator.run.job_records import ALIVE_SECONDS, mark_job, require_no_job, with_fresh_jobs, write_job_record
 from orchestrator.run.journal import Journal
 from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS

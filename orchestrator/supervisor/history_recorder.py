@@ -13,7 +13,9 @@ from anyio import to_thread
 from attrs import define, field
 
 from orchestrator.config import Config
-from orchestrator.node.history import (
+from orchestrator.node.run_health_checks import AGE_LIMIT_SECONDS
+from orchestrator.node_call import script_output
+from orchestrator.run.history import (
     NodeHistoryError,
     append_history,
     append_history_on_node,
@@ -24,8 +26,6 @@ from orchestrator.node.history import (
     write_sign_of_life,
     write_sign_of_life_on_node,
 )
-from orchestrator.node.run_health_checks import AGE_LIMIT_SECONDS
-from orchestrator.node_call import script_output
 from orchestrator.run.journal import Journal, Record
 from orchestrator.subjects.service.health_checks import parse_unit_age_seconds, unit_age_script
 from orchestrator.subjects.service.unit_stops import parse_unit_stops, unit_stops_script

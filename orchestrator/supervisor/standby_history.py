@@ -14,7 +14,7 @@ import anyio
 from attrs import define, field
 
 from orchestrator.config import Config
-from orchestrator.node.history import NodeHistoryError, read_history_on_node, read_sign_of_life_on_node
+from orchestrator.run.history import NodeHistoryError, read_history_on_node, read_sign_of_life_on_node
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker
 from orchestrator.transport import Transport

@@ -19,14 +19,14 @@ from orchestrator.cli import common
 from orchestrator.cli.history import history
 from orchestrator.cli.journal import journal
 from orchestrator.cli.moments import parse_moment
-from orchestrator.node.history import (
+from orchestrator.run import journal as journal_places
+from orchestrator.run.history import (
     FULL_BYTES,
     NodeHistoryError,
     append_history,
     append_history_on_node,
     read_history_on_node,
 )
-from orchestrator.run import journal as journal_places
 from orchestrator.run.journal import Journal
 from orchestrator.transport import CommandExited, CommandNotSent, TransportFailure
 from states.history.records import Deed, DeedKind

@@ -93,8 +93,8 @@ NODE_B = '[node.b]\naddress = "10.0.0.2"\n'
             'disk = "/dev/sdb"\nverify_alg = "md5; } handlers {"',
             "resource.r0.verify_alg: the name of a hash",
         ),
-        ('disk = "/dev/sdb"', 'disk = "/dev/sdb"\nminor = -1', "resource.r0.minor: a number from 0"),
-        ('disk = "/dev/sdb"', 'disk = "/dev/sdb"\nport = 99999', "resource.r0.port: a number from 1"),
+        ('disk = "/dev/sdb"', 'disk = "/dev/sdb"\nminor = -1', "resource.r0.minor: 0 to"),
+        ('disk = "/dev/sdb"', 'disk = "/dev/sdb"\nport = 99999', "resource.r0.port: 1 to 65535"),
         ("[resource.r0]", "[resource.all]", "resource.all: a name"),
         (
             'address = "10.0.0.2"',
@@ -245,8 +245,8 @@ def test_names_with_dots_work_in_quotes(tmp_path: Path) -> None:
 
 RESYNC = [
     # key              refused                        said                                            accepted
-    ("c_plan_ahead", ("-1", "301"), "a number from 0 to 300", ("0", "300")),
-    ("max_buffers", ("31", "131073"), "a number from 32 to 131072", ("32", "131072")),
+    ("c_plan_ahead", ("-1", "301"), r"0 to 300 \(0.1 s\)", ("0", "300")),
+    ("max_buffers", ("31", "131073"), "32 to 131072", ("32", "131072")),
     ("rate", ('"0"', '"5G"', '"100000000"'), "1K to 4G", ('"1"', '"4G"', '"1K"', '"100000"')),
     ("c_max_rate", ('"249K"', '"5G"', '"200"'), "250K to 4G", ('"250K"', '"250"', '"4G"')),
     ("c_min_rate", ('"5G"', '"4194305"'), "0 to 4G", ('"0"', '"4G"')),
@@ -347,8 +347,8 @@ server = "ns.example.org"
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ("[supervise]", "[supervise]\nsweep = 12", "supervise.sweep: at most 5.0 s was expected, found 12"),
-        ("[supervise]", "[supervise]\nflaps = 0", "supervise.flaps: at least 1 was expected"),
+        ("[supervise]", "[supervise]\nsweep = 12", "supervise.sweep: 0.2 to 5 (seconds) was expected, found 12"),
+        ("[supervise]", "[supervise]\nflaps = 0", "supervise.flaps: 1 or more was expected"),
         ("9943", "99999", 'supervise.listen: "ADDRESS:PORT" was expected'),
         (
             "[supervise.alerts]",
@@ -402,7 +402,7 @@ server = "ns.example.org"
             "supervise.names.name: a name of letters, digits, _, - and dots was expected",
         ),
         ("server = ", 'key_name = "a key"\nkey_file = "k"\nserver = ', "supervise.names.key_name: a name of letters"),
-        ("server = ", "timeout = 0\nserver = ", "supervise.names.timeout: a number from 0.1 to 60 was expected"),
+        ("server = ", "timeout = 0\nserver = ", "supervise.names.timeout: 0.1 to 60 (seconds) was expected"),
         (
             "server = ",
             "load_high = 2.0\nserver = ",

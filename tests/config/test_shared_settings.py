@@ -78,7 +78,7 @@ def test_a_user_in_the_addresses_wins_too(tmp_path):
     ("shared", "words"),
     [
         ('\n[ssh]\nusr = "x"', "ssh.usr: in shared.toml, line 3: unknown key. Did you mean `user`?"),
-        ("[supervise]\nflaps = 0", "supervise.flaps: in shared.toml, line 2: at least 1 was expected"),
+        ("[supervise]\nflaps = 0", "supervise.flaps: in shared.toml, line 2: 1 or more was expected"),
         ("[ssh]\nuser = admin", "in shared.toml, line 2, column 8: "),
         ('[[share]]\npath = "x"', "in shared.toml, line 1: [share.NAME] was expected, found [[share]]"),
         ("[cluster]\naccept_no_fencing = true", "cluster.shared: shared.toml has [cluster], which cannot be shared"),

@@ -113,9 +113,9 @@ WRONG: tuple[tuple[str, str, str], ...] = (
     ('vg = "vg0"', 'size = "0G"', "filesystem.opt.size: a size like"),
     ('vg = "vg0"', 'size = "101%FREE"', "filesystem.opt.size: a size like"),
     ('vg = "vg0"', 'options = "noatime; reboot"', "filesystem.opt.options: mount options like"),
-    ('vg = "vg0"', "journal = 4", "filesystem.opt.journal: 8 to 1024 MiB were expected, found 4"),
+    ('vg = "vg0"', "journal = 4", "filesystem.opt.journal: 8 to 1024 was expected, found 4"),
     ('vg = "vg0"', 'journal = "big"', "filesystem.opt.journal: a whole number was expected"),
-    ('vg = "vg0"', "cached_files = 5", "filesystem.opt.cached_files: 1000 to 1000000000, or 0 for no limit"),
+    ('vg = "vg0"', "cached_files = 5", "filesystem.opt.cached_files: 0, or 1000 to 1000000000"),
     ('vg = "vg0"', "inodes = 4", "filesystem.opt.inodes: unknown key"),
     ('resource = "r0"\n', "", "filesystem.opt.resource: missing"),
     (
@@ -165,9 +165,9 @@ WRONG: tuple[tuple[str, str, str], ...] = (
     ),
     (SHARE, SHARE + '[samba]\nserve_on = ["nas9"]\n', "samba.serve_on: no such node: nas9"),
     (SHARE, SHARE + '[samba]\nsmb_conf = "smb.conf"\n', "samba.smb_conf: an absolute path was expected"),
-    (SHARE, SHARE + "[corosync]\ntoken = 100\n", "corosync.token: 300 to 60000 milliseconds were expected, found 100"),
-    (SHARE, SHARE + "[corosync]\nport = 0\n", "corosync.port: a number from 1 to 65535"),
-    (SHARE, SHARE + "[corosync]\nfence_delay = -1\n", "corosync.fence_delay: 0 to 60 seconds were expected, found -1"),
+    (SHARE, SHARE + "[corosync]\ntoken = 100\n", "corosync.token: 300 to 60000 (milliseconds) was expected, found 100"),
+    (SHARE, SHARE + "[corosync]\nport = 0\n", "corosync.port: 1 to 65535"),
+    (SHARE, SHARE + "[corosync]\nfence_delay = -1\n", "corosync.fence_delay: 0 to 60 (seconds) was expected, found -1"),
     (SHARE, SHARE + "[corosync]\nring = 1\n", "corosync.ring: unknown key"),
     (
         'agent = "fence_ipmilan"',
@@ -192,7 +192,7 @@ WRONG: tuple[tuple[str, str, str], ...] = (
     (
         'agent = "fence_ipmilan"',
         'agent = "fence_ipmilan"\ntimeout = 0.5',
-        f"node.{ONE}.fence.timeout: 1 to 300 seconds were expected, found 0.5",
+        f"node.{ONE}.fence.timeout: 0, or 1 to 300 (seconds) was expected, found 0.5",
     ),
     (
         'agent = "fence_ipmilan"',

@@ -12,8 +12,8 @@ import structlog
 from orchestrator.config import load
 from orchestrator.drbd.definitions.compare_with_config import DefinitionTexts, compare_definition
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.node.history import parse_history
 from orchestrator.node.records import format_drill_record, format_service_record, parse_node_records
+from orchestrator.run.history import parse_history
 from orchestrator.run.journal import Journal
 from orchestrator.subjects.witness.driver import witness_facts
 from orchestrator.supervisor.listeners.alerts import load_alert_state

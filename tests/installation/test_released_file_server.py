@@ -18,8 +18,8 @@ from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.layers.profiles import FILE_SERVERS, SERVICE_PROFILE, layer_step_argv
-from orchestrator.node.history import parse_history
 from orchestrator.node.records import format_drill_record, format_service_record, parse_node_records
+from orchestrator.run.history import parse_history
 from orchestrator.run.journal import Journal
 from orchestrator.subjects.adoption.in_force import NodeInForce, NodesInForce
 from orchestrator.subjects.adoption.settle_defaults import settle_defaults

@@ -4,4 +4,4 @@ from __future__ import annotations
 
 from pathlib import Path
 
-STORED = Path(__file__).parents[1] / "recovery/released"
+STORED = Path(__file__).parents[1] / "splitbrain/released"

@@ -22,10 +22,12 @@ def look(before, user=""):
 
 
 @pytest.mark.parametrize(
-    ("group", "unfit"), [("pair", None), ("pair orchestrate-unfinished", ""), ("", "does not exist")]
+    ("group", "unfit"), [("pair", None), ("pair orchestrate-unfinished", None), ("", "does not exist")]
 )
 def test_a_finished_group_is_left_alone_and_an_unfinished_one_goes_on(group, unfit):
-    assert look(f"pvs() {{ echo '  {group}  '; }}").get("disk-unfit") == unfit
+    said = look(f"pvs() {{ echo '  {group}  '; }}")
+    assert said.get("disk-unfit /dev/no-such-disk") == unfit
+    assert (said.get("disk-kib /dev/no-such-disk") is None) == (group == "pair")
 
 
 @pytest.mark.parametrize(

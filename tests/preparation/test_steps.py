@@ -64,7 +64,7 @@ def test_the_owners_policy_stays(install, tmp_path):
 )
 def test_a_volume_that_has_its_name_is_never_made_again(volume, calls):
     """A power cut came before the group lost its tag. The volume has got files since, and is inactive today."""
-    script = f"""{read_scripts("subjects/preparation/look.sh", "subjects/preparation/steps.sh")}
+    script = f"""{read_scripts("subjects/disk/look.sh", "subjects/disk/steps.sh")}
         pvs() {{ echo pair orchestrate-unfinished; }}; lvs() {{ [ "$1" = "{volume}" ]; }}
         lvchange() {{ false; }}; wipefs() {{ :; }}; zero_samples() {{ :; }}; time_flushes() {{ :; }}
         for tool in vgcreate vgchange lvremove lvcreate lvrename; do eval "$tool() {{ echo $tool; }}"; done

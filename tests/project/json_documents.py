@@ -54,7 +54,7 @@ from states.watch.alert_schedule import Alert, AlertPhase
 from states.watch.cluster_snapshot import StateTransition
 from tests.support.stack_cluster import FENCED, OLD_STACK, ONE, OTHER, SERVICE, facts_of, loaded
 
-ARCHIVE = Path(__file__).parents[1] / "recovery/released/archives/r0-linux-nas02-cfe0d2b3b1"
+ARCHIVE = Path(__file__).parents[1] / "splitbrain/released/archives/r0-linux-nas02-cfe0d2b3b1"
 
 SPLIT = ("recover-both-wrote", "recover-saved-by-another-run", "volumes-one-lost-its-disk")
 """Situations: nobody has chosen yet; a recovery is under way; there are several volumes."""

@@ -142,7 +142,7 @@ BUILD_COMMANDS = {
     "orchestrator.node.follow.node_follower",
     "orchestrator.supervisor.service_checker",
     # they make a command now, and send it later or several times
-    "orchestrator.node.history",
+    "orchestrator.run.history",
     "orchestrator.subjects.splitbrain.node_commands_for_saving",
     "orchestrator.supervisor.reboot_notes",
 }

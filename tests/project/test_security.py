@@ -136,7 +136,7 @@ def test_no_script_writes_where_everybody_may() -> None:
     assert len(sources) > 100
     found = [path.name for path in sources if re.search(r"(?<![\w/])/(?:var/)?tmp/|mktemp\(", path.read_text())]
     # On a witness only /tmp is writable for certain. That script refuses a link, and a folder of another user.
-    assert found == ["device.py"]
+    assert found == ["files.py"]
 
 
 def test_the_service_has_no_privilege() -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import zlib
 
-from orchestrator.node import history as history_file
-from orchestrator.node.history import append_history, history_paths, read_history, write_sign_of_life
+from orchestrator.run import history as history_file
+from orchestrator.run.history import append_history, history_paths, read_history, write_sign_of_life
 from orchestrator.run.journal import journal_files
 from orchestrator.supervisor.listeners.recent_history import KEPT_SECONDS, MAX_RECORDS, RecentHistory
 from states.history.records import Deed, DeedKind, SignOfLife

@@ -12,10 +12,10 @@ from fixtures.sim.runs import Life, MortalTransport
 from fixtures.sim.seeds import NAMES
 from orchestrator.cli import check
 from orchestrator.errors import RefusedError, StepFailedError
-from orchestrator.node.history import read_history_on_node
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, fence_node
+from orchestrator.run.history import read_history_on_node
 from orchestrator.run.journal import read_records
 from orchestrator.subjects.fencing import command as fence
 from orchestrator.subjects.fencing.files import FENCE_FOLDER

@@ -18,9 +18,9 @@ from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.config.supervise import SuperviseSection
-from orchestrator.node.history import FOLDER, read_history
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import Command
+from orchestrator.run.history import FOLDER, read_history
 from orchestrator.subjects.service.section import CheckSection
 from orchestrator.supervisor.lead import LeadWaiter
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker

@@ -18,7 +18,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from states.model.facts import ClusterFacts, DrbdGeneration
 from tests.sim.bare_pair import Bare, play
 
-STORED = Path(__file__).parents[1] / "recovery/released"
+STORED = Path(__file__).parents[1] / "splitbrain/released"
 OLDER = f"{look.SCRIPT}\n{(STORED / 'act.txt').read_text()}\n"
 HOLDER = "2c6b4e4d4e60483b4026531836:6894:42258"
 

@@ -23,6 +23,8 @@ from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.subjects.audit import command as audit
 from orchestrator.subjects.audit.command import Found
 from orchestrator.subjects.audit.events import FileAction, FileEvent
+from orchestrator.subjects.recycle import on_node as recycle
+from orchestrator.subjects.recycle import restore as recycle_restore
 from orchestrator.subjects.versions import command as cli
 from orchestrator.subjects.versions import covers, guard, on_node, places, restoring
 from orchestrator.subjects.versions import pair as versioned_pair
@@ -80,6 +82,8 @@ def office(tmp_path, monkeypatch):
 
     async def run_on_node(_transport, _node, what, word, _progress=None, _then=None, reword=str, **request):
         try:
+            if word == "recycle.take_out":
+                return recycle.take_out(**request | {"mount": str(mount)})
             return json.loads(json.dumps(getattr(commands, word)(**json.loads(json.dumps(request)))))
         except (NodeError, OSError) as error:
             said = f"{error.filename}: {error.strerror}" if isinstance(error, OSError) else str(error)
@@ -99,7 +103,8 @@ def office(tmp_path, monkeypatch):
     monkeypatch.setattr(cli, "open_pair", open_pair)
     monkeypatch.setattr(cli, "carry_out_job", lambda _, __, job, **___: anyio.run(job, site_of(config, None)))
     pair.history_of = partial(VersionedPair.history_of, pair)
-    for module in (restore_job, versioned_pair):
+    pair.remote.config = config
+    for module in (restore_job, versioned_pair, recycle_restore):
         monkeypatch.setattr(module, "run_on_node", run_on_node)
         monkeypatch.setattr(module, "look_at_versions", AsyncMock(return_value=pair))
     monkeypatch.setattr(restore_job, "take_version", take_version)

@@ -63,13 +63,14 @@ class DiskPlan:
 
 
 async def plan_disk_work(remote: NodeScriptRunner) -> DiskPlan | None:
-    """Ask the nodes, and change nothing. None if a node has no volume of [prepare]. Raises RefusedError and
+    """Ask the nodes, and change nothing. None if there can be no work, or a node has no volume of [prepare]. Raises RefusedError and
     StepFailedError."""
     config = remote.config
     if set(config.prepare.disks) != set(config.storage_nodes):
         return None
     groups = tuple((await ask_each(config.storage_nodes, partial(look.read_group, config, remote.transport))).values())
-    if not all(one.volume_kib and any(disk.is_member for disk in one.disks) for one in groups):
+    has_only_first_disk = all(len(one.disks) == 1 and not (one.wanted_cache or one.cache_disk) for one in groups)
+    if has_only_first_disk or not all(one.volume_kib for one in groups):  # that disk may have another name by now
         return None
     if refused := refuse_disks(groups):
         raise RefusedError(refused)

@@ -1,4 +1,5 @@
 # The disks of a node, and the volume group below DRBD. Reads only.
+# Needs: node/look.sh
 CACHE_TAG=orchestrate-cache # of the disk that has the cache
 UNFINISHED=orchestrate-unfinished # the tag of a volume group whose volume is still to be made
 
@@ -56,8 +57,8 @@ look_group() { # GROUP VOLUME DISK...
 	for path; do
 		say disk "$path"
 		printf 'kib %s\nsector %s\n' "$(kib_of_device "$path")" "$(blockdev --getss "$path" 2>/dev/null)"
-		member=$(local_lvm pvs --noheadings -o pv_name --select "vg_name=$group" "$path" 2>/dev/null)
-		if [ -n "$member" ]; then printf 'member %s\n' "${member##* }"; else printf 'used %s\n' "$(why_disk_is_used "$path")"; fi
+		member=$(local_lvm pvs --noheadings -o pv_name --select "vg_name=$group" "$path" 2>/dev/null | xargs)
+		if [ -n "$member" ]; then printf 'member %s\n' "$member"; else printf 'used %s\n' "$(why_disk_is_used "$path")"; fi
 	done
 }
 

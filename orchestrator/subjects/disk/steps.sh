@@ -1,4 +1,5 @@
 # Changes the volume group below DRBD. Each function can be called again after an interruption.
+# Needs: subjects/disk/look.sh
 
 require_unused() { # DISK
 	local used

@@ -8,9 +8,9 @@ from functools import partial
 from attrs import define, evolve, field
 
 from orchestrator.errors import OrchestrateError, UserDeclinedError
-from orchestrator.node.history import NodeHistoryError, append_history_on_node
 from orchestrator.node.lease import own_user_and_host
 from orchestrator.node.look_at_all import look_at_all_nodes
+from orchestrator.run.history import NodeHistoryError, append_history_on_node
 from orchestrator.run.job import RowWork, RunningJob, running_job
 from orchestrator.subjects.drill.run import Drill
 from orchestrator.subjects.up_down.clients_get_in import require_shares_to_open_without

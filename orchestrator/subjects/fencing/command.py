@@ -21,11 +21,11 @@ from orchestrator.cli.common import (
 )
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError
-from orchestrator.node.history import NodeHistoryError, append_history_on_node
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, evidence_victim_runs, fence_node, manual_power_off_advice
+from orchestrator.run.history import NodeHistoryError, append_history_on_node
 from orchestrator.run.journal import Journal, JournalError, Record, last_known_identifiers
 from states.history.records import Deed, DeedKind
 from states.model.facts import ClusterFacts, NodeFacts

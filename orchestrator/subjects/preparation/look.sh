@@ -1,4 +1,5 @@
 # What a blank server has, and what it lacks. Reads only.
+# Needs: subjects/disk/look.sh
 
 sudo_asks() { [ -n "${SUDO_USER:-}" ] && ! runuser -u "$SUDO_USER" -- sudo -k -n sh -c : >/dev/null 2>&1; }
 

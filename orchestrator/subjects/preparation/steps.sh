@@ -1,6 +1,6 @@
 # The steps that prepare a blank server.
 # The output goes to a file, because a lost connection must not end the package manager half-way.
-# Needs: node/look.sh subjects/growth/steps.sh subjects/preparation/look.sh
+# Needs: node/look.sh subjects/preparation/look.sh
 install_packages() { # UNITS PACKAGE...: none of UNITS is to start. "A|B" is A if apt knows it, and else B. Sets $optional
 	local optional='smartmontools systemd-timesyncd'
 	run_package_manager "$@" >/var/log/orchestrate-packages.log 2>&1 && return

@@ -17,7 +17,7 @@ from orchestrator.subjects.placing.on_node import opened, rename_without_replaci
 from orchestrator.subjects.shares.section import BIN_NAMES, SHARES_GID, STATE_FOLDER
 from orchestrator.subjects.versions.copy_back import folder_at, status_of
 
-FOLDER = os.O_RDONLY | os.O_DIRECTORY
+FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 LATER_COPY = re.compile(r"Copy #\d+ of (.+)", re.DOTALL)
 """What Samba calls a file whose name the bin has already."""
 LOW_SHARE, ENOUGH_SHARE = 0.15, 0.2
@@ -43,13 +43,13 @@ class Deleted(NamedTuple):
 @contextmanager
 def open_bin(mount: str) -> Iterator[int | None]:
     """Yields None if the mount has no bin."""
-    with opened(mount, FOLDER) as top, folder_at(top, BIN_NAMES) as folder:
+    with opened(f"{mount}/.", FOLDER) as top, folder_at(top, BIN_NAMES) as folder:
         yield folder
 
 
 def make_bin(mount: str) -> None:
     """Without this folder, Samba would delete for good. All clients are in its group."""
-    with opened(mount, FOLDER) as top:
+    with opened(f"{mount}/.", FOLDER) as top:
         with suppress(FileExistsError):
             os.mkdir(STATE_FOLDER, 0o755, dir_fd=top)
         with opened(STATE_FOLDER, FOLDER, top) as state:
@@ -86,7 +86,7 @@ def last_deleted(top: int, names: Sequence[str], since: float) -> list[Deleted]:
 def put_back(mount: str, top: int, file: Deleted, target: Names, replaces_until: float) -> bool:
     """Move a file out of the bin, and return whether that was done. A file in its place is replaced only if it was
     written up to `replaces_until`, as one from a version of that time is."""
-    with folder_at(top, file.names[:-1]) as source, opened(mount, FOLDER) as root, ExitStack() as stack:
+    with folder_at(top, file.names[:-1]) as source, opened(f"{mount}/.", FOLDER) as root, ExitStack() as stack:
         kept = status_of(source, file.names[-1])
         if source is None or kept is None:  # it has given way meanwhile
             return False

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import partial
 
 from attrs import evolve
 
@@ -10,7 +11,7 @@ from orchestrator.advice_output import add_current_config_flag
 from orchestrator.config import Config
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.node_call import NodeShell
+from orchestrator.node_call import NodeShell, ask_each
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.rolling_job import NodeWork, Work, WorkOnNode
 from orchestrator.subjects.versions.files import volume_of_disk
@@ -83,8 +84,8 @@ async def volumes_to_convert(
     config = remote.config
     primaries = primary_nodes(facts, config.wanted_resource_state(versioned_resource(config)))
     try:
-        found = [await read_backing_volume(config, remote.transport, node) for node in config.storage_nodes]
-        volumes = conversion_order(found, primaries)
+        found = await ask_each(config.storage_nodes, partial(read_backing_volume, config, remote.transport))
+        volumes = conversion_order(found.values(), primaries)
     except StepFailedError as error:
         if agreed:
             raise
