@@ -84,7 +84,7 @@ def desk(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "home"))
     monkeypatch.setattr(journal_places, "STATE", tmp_path / "state")
     monkeypatch.setattr(common, "make_transport", lambda _: nodes)
-    for module in ("subjects.history.command", "cli.moments"):
+    for module in ("cli.history", "cli.moments"):
         monkeypatch.setattr(f"orchestrator.{module}.wall_clock", lambda: NOW)
     service = tmp_path / "state" / config.cluster.name / "journal.jsonl"
     with monkeypatch.context() as zone, Journal(service, lambda: NIGHT):

@@ -14,7 +14,11 @@ ONLY_FOR_CHECK = re.compile(
 )
 WEAK_SET_UPS = {
     "default-not-in-force",
+    "disk-unknown",
+    "disk-worn",
     "exports-left",
+    "no-time-sync",
+    "unused-disk",
     "flusher-missing",
     "guesses-unslowed",
     "handler-missing",

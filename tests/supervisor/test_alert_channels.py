@@ -486,7 +486,7 @@ def test_what_will_keep_alerts_in_is_said_at_the_start(tmp_path: Path, monkeypat
         ('mail_to = ["a@b\\n"]', "supervise.alerts.mail_to: a mail address was expected"),
         ('mail_to = ["-oQ/tmp"]', "supervise.alerts.mail_to: a mail address was expected"),
         ('mail_from = "a b"', "supervise.alerts.mail_from: a mail address was expected"),
-        ("repeat = -1.0", "supervise.alerts.repeat: 0 or more seconds"),
+        ("repeat = -1.0", "supervise.alerts.repeat: 0 or more (seconds)"),
         ('command = [""]', "supervise.alerts.command: a program was expected"),
     ],
 )

@@ -15,6 +15,7 @@ from orchestrator.probes.probe import Question
 from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups
 from orchestrator.subjects.shares import trial
 from orchestrator.subjects.shares.section import ShareSection
+from orchestrator.subjects.users import probe as users_probe
 from orchestrator.subjects.versions import probe as versions_probe
 from orchestrator.subjects.versions.reports import NodeAnswer
 from orchestrator.subjects.versions.section import VersionsSection
@@ -86,8 +87,8 @@ def test_a_share_that_is_gone_from_the_file_has_no_alarm():
     ],
 )
 def test_accounts_that_were_not_compared(monkeypatch, kind, error, reads_mount, is_kept):
-    monkeypatch.setattr(all_probes, "compare_accounts", AsyncMock(return_value=[AccountDifferences(ONE, error=error)]))
-    monkeypatch.setattr(all_probes, "can_read_mounts", lambda _: reads_mount)
+    monkeypatch.setattr(users_probe, "compare_accounts", AsyncMock(return_value=[AccountDifferences(ONE, error=error)]))
+    monkeypatch.setattr(users_probe, "can_read_mounts", lambda _: reads_mount)
     assert stays("accounts", Problem(kind, ONE, "wrong")) is is_kept
 
 

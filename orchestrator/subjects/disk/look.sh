@@ -32,7 +32,7 @@ describe_disk() { # DISK: its make, and whether it is blank. A closed encrypted 
 	look_contents "$disk" 0 "$sys"
 }
 
-group_on_disk() { local_lvm pvs --devices "$1" --noheadings -o vg_name,vg_tags 2>/dev/null | xargs; } # DISK: its name and its tags
+group_on_disk() { local_lvm pvs --devices "$1" --noheadings -o vg_name,vg_tags 2>/dev/null | head -n 1 | xargs; } # DISK: its name and its tags
 is_unfinished() { [ "$(group_on_disk "$1")" = "$2 $UNFINISHED" ]; } # DISK GROUP
 kib_of_device() { echo $(($(blockdev --getsz "$1" 2>/dev/null || echo 0) / 2)); }
 
