@@ -184,7 +184,7 @@ def test_a_released_file_with_a_refused_agent_is_still_read_and_the_agent_is_not
     ("section", "why"),
     [
         (BMC + STRIPS.replace("fence_plug", "fence_mpath"), "cuts no power"),
-        (STRIPS.replace("level = 2", "level = 0"), "from 1 to 9"),
+        (STRIPS.replace("level = 2", "level = 0"), "level: 1 to 9"),
         (f"timeout = 30\n{STRIPS}", "need an agent"),
         (STRIPS.replace(".left", '."a b"'), "a name of"),
     ],

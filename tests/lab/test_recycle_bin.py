@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 
 import pytest
@@ -32,8 +33,8 @@ def test_two_users_get_back_what_no_version_has(served):
         day.smbclient(pair, who, [f'put {day.local_file(pair, kib)} "{path}"', f'del "{path}"'])
     for kib, who in enumerate((anna, bob), 1):
         path = f"drafts/Brief {who.user}.odt"
-        advice = typed(pair, f"orchestrate audit {shlex.quote(f'files/{path}')}").splitlines()[-1]
-        typed(pair, f"orchestrate{advice.partition('orchestrate')[2]} --yes")
+        advice = re.search(r"orchestrate versions .*", typed(pair, f"orchestrate audit {shlex.quote(f'files/{path}')}"))
+        typed(pair, f"{advice[0]} --yes")
         day.smbclient(pair, who, [f'get "{path}" back'])
         assert (pair.folder / "back").read_bytes() == (pair.folder / day.local_file(pair, kib)).read_bytes()
 

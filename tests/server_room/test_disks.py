@@ -11,7 +11,7 @@ from fixtures.situations import ONE, OTHER
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.subjects.ups.section import SmartSection
+from orchestrator.subjects.smart.section import SmartSection
 from states.health.problem_kinds import alarm_from_record, alarm_to_record
 from states.health.unserved import facts_with_probed_outages
 from states.model.facts import NodeFacts

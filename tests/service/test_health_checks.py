@@ -12,6 +12,7 @@ import time
 import pytest
 from attrs import evolve
 
+from orchestrator.config.section_introspection import numbers_out_of_range
 from orchestrator.subjects.service import health_checks
 from orchestrator.subjects.service.section import CheckSection, ServiceSection, check_section_problems
 from states.model.service_checks import (
@@ -213,8 +214,6 @@ def test_rounds_of_a_node_that_was_cut_off_do_not_count_against_the_other_one():
         ({"urls": ["http://a:99999"]}, "urls"),
         ({"urls": ["http://a/\\r"]}, "urls"),
         ({"commands": [" "]}, "commands"),
-        ({"timeout": 0}, "timeout"),
-        ({"grace": -1}, "grace"),
     ],
 )
 def test_mistakes_name_their_key(keys, key):
@@ -232,3 +231,8 @@ def test_no_program_of_a_check_gets_its_secret_as_an_argument(network, tmp_path,
     assert found.replies[-1].said == "ended with 1: s3same"
     words = (tmp_path / "words").read_text()
     assert ("/dev/tcp" in words, "s3same" in words) == (True, False)
+
+
+@pytest.mark.parametrize("keys", [{"timeout": 0}, {"grace": -1}])
+def test_a_time_outside_its_range_names_its_key(keys):
+    assert [text.partition(":")[0] for text in numbers_out_of_range(CheckSection(**keys))] == list(keys)

@@ -33,7 +33,7 @@ def test_the_nodes_get_the_same_witness(tmp_path):
         (WITNESSED.replace("router.example.org", "-oProxyCommand=x"), "witness.address: a host name"),
         (WITNESSED.replace('user = "nas"', 'user = "a\\nb"'), "witness.user: a user name"),
         (WITNESSED.replace('user = "nas"', ""), "user"),
-        (WITNESSED + "watchdog_timeout = 1\n", "from 3 to 60 seconds"),
+        (WITNESSED + "watchdog_timeout = 1\n", "watchdog_timeout: 3 to 60"),
         (WITNESSED + 'watchdog = "softdog"\n', "a path below /dev"),
     ],
     ids=lambda value: value[:30] if "\n" not in value else "",
