@@ -101,6 +101,7 @@ def put_back(mount: str, top: int, file: Deleted, target: Names, replaces_until:
             os.rename(file.names[-1], target[-1], src_dir_fd=source, dst_dir_fd=folder)
         else:
             return False
+    _remove_empty_folders(top, file.names)
     return True
 
 
@@ -133,10 +134,14 @@ def empty_bin(mount: str, deleted_before: float) -> None:
 
 
 def _remove(top: int, names: Names) -> None:
-    """The folders that this empties go, too. The other node may be at the same work."""
+    """The other node may be at the same work."""
     with folder_at(top, names[:-1]) as folder, suppress(FileNotFoundError):
         if folder is not None:
             os.unlink(names[-1], dir_fd=folder)
+    _remove_empty_folders(top, names)
+
+
+def _remove_empty_folders(top: int, names: Names) -> None:
     for depth in range(len(names) - 1, 0, -1):
         with folder_at(top, names[: depth - 1]) as folder:
             try:

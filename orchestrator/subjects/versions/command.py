@@ -266,6 +266,8 @@ async def _find_source(
         in_bin = await find_in_bin(pair, spelled, since=last_version)
         if in_bin.is_file or (in_bin.count and not last_version):
             return spelled, None, evolve(in_bin, since=0)
+    elif time is None and to is not None and (in_bin := await find_in_bin(pair, spelled)).is_file:
+        return spelled, None, in_bin  # another file has its name by now
     at = version_at(pair.versions, time) if time else _last_version_before_deletion(pair, spelled, rows, typed)
     for line in _not_asked_lines(pair):
         click.echo(f"warning: {line}", err=True)
