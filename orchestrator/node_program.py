@@ -14,6 +14,7 @@ SOURCES = (
     "orchestrator/subjects/backup/on_node/*.py",
     "orchestrator/subjects/clients/holders.py",
     "orchestrator/subjects/contents/on_node/*.py",
+    "orchestrator/subjects/move_in/on_node.py",
     "orchestrator/subjects/placing/file_rights.py",
     "orchestrator/subjects/placing/on_node.py",
 )

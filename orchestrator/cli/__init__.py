@@ -63,6 +63,7 @@ COMMANDS_BY_JOB = {
         "init": ("orchestrator.cli.init", "Write a cluster.toml for two blank servers, or for a pair that exists."),
         "plan": ("orchestrator.cli.plan", "Show what `up` would do now, step by step, and why. Changes nothing."),
         "check": ("orchestrator.cli.check", "Find dangers, and differences from cluster.toml. Changes nothing."),
+        "move-in": ("orchestrator.subjects.move_in.command", "Copy the files of an old server onto the pair."),
         "check-files": (
             "orchestrator.subjects.contents.check_command",
             "Find the files that clients cannot use, and repair their names.",

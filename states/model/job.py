@@ -37,6 +37,7 @@ class JobKind(Enum):
     BACKUP_RESTORE = "backup-restore", "the restore from a backup", "backups restore"
     FSCK = "fsck", "the check of the file system", "fsck"
     FSCK_REPAIR = "fsck-repair", "the repair of the file system", "fsck --repair"
+    MOVE_IN = "move-in", "the copy from an old server", "move-in"
     PUT_BACK = "put-back", "the job that puts saved files back", "splitbrain put-back"
 
     def __new__(cls, value: str, words: str = "", command: str = "") -> JobKind:

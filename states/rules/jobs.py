@@ -44,6 +44,7 @@ EXCLUDED: dict[JobKind, set[Enum]] = {
     **dict.fromkeys((JobKind.RESTORE, JobKind.UNDO_DAMAGE), _READS_A_VERSION),
     JobKind.BACKUP_RESTORE: {*_NEEDS_ITS_MOUNT},
     JobKind.PUT_BACK: {*_NEEDS_ITS_MOUNT},
+    JobKind.MOVE_IN: {*_NEEDS_ITS_MOUNT},
     JobKind.BACKUP: {*_HAS_A_SNAPSHOT},
     JobKind.OWN_BACKUP: {*_HAS_A_SNAPSHOT},
     JobKind.FSCK: {*_HAS_A_SNAPSHOT},

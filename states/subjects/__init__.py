@@ -23,7 +23,19 @@ SUBJECTS = (
     # the file server
     *("samba", "ctdb", "settings", "shares", "flusher", "users", "domain", "discovery", "nfs", "exports"),
     # the files
-    *("clients", "contents", "placing", "snapshots", "versions", "recycle", "audit", "ransomware", "backup", "fsck"),
+    *(
+        "clients",
+        "contents",
+        "move_in",
+        "placing",
+        "snapshots",
+        "versions",
+        "recycle",
+        "audit",
+        "ransomware",
+        "backup",
+        "fsck",
+    ),
     # running the pair
     *("adoption", "up_down", "installation", "comparison", "rehearsal", "drill", "updates", "ups", "speed"),
 )

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import io
 import json
-from contextlib import asynccontextmanager, redirect_stderr, redirect_stdout
+from contextlib import redirect_stderr, redirect_stdout
 from unittest import mock
 
-import anyio
 import pytest
 
 from orchestrator.cli import main
-from orchestrator.transport import CommandExited
 from tests.users import pair_support
 
 HAND_MADE = pair_support.CLUSTER.partition("[share.")[0]
@@ -20,25 +18,10 @@ DESCRIBED = (
 )
 
 
-class Stream:
-    def __init__(self, outcome):
-        self.outcome = CommandExited(outcome.code, b"", outcome.stderr)
-        self._said = outcome.stdout
-
-    async def __aiter__(self):
-        for at in range(0, len(self._said), 100):
-            await anyio.lowlevel.checkpoint()
-            yield self._said[at : at + 100]
-
-
 class Pair(pair_support.Pair):
     def __init__(self, folder, nodes, cluster):
         super().__init__(folder, nodes)
         self.path.write_text(cluster)
-
-    @asynccontextmanager
-    async def stream_bytes(self, command, _most):
-        yield Stream(await self.run(command))
 
     def says(self, *words, code=0):
         """What the command prints, or its document if it is typed with --json."""

@@ -260,3 +260,16 @@ def test_a_wrong_prepare_section_is_refused(ask, tmp_path, change):
 def test_an_unusable_address_is_a_mistake_that_stops_no_command(ask, tmp_path, old, new, key):
     config = loaded(tmp_path, render_new_pair(ask(witness="nas@192.0.2.1")).replace(old, new))
     assert [one.key for one in parse_config_leniently(config.path).mistakes] == [key]
+
+
+def test_an_unused_ssd_in_each_server_is_offered_as_a_cache(ask):
+    pair = ask()
+
+    def with_ssd(server):
+        chosen = pair.disks[server.node]
+        ssd = evolve(chosen, device="/dev/fast", links=(), about=evolve(chosen.about, is_solid_state=True))
+        return evolve(server, disks=(*server.disks, ssd))
+
+    both, one = tuple(map(with_ssd, pair.servers)), (with_ssd(pair.servers[0]), pair.servers[1])
+    assert 'cache.linux-nas02 = "/dev/fast"' in "".join(remarks_on(evolve(pair, servers=both)))
+    assert "cache" not in "".join(remarks_on(evolve(pair, servers=one)))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 import json
 import subprocess
-from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from contextlib import asynccontextmanager, contextmanager, redirect_stderr, redirect_stdout
 from functools import partial
 from unittest import mock
 
@@ -56,6 +56,17 @@ valid users = @sales
 """
 
 
+class Stream:
+    def __init__(self, outcome):
+        self.outcome = CommandExited(outcome.code, b"", outcome.stderr)
+        self._said = outcome.stdout
+
+    async def __aiter__(self):
+        for at in range(0, len(self._said), 100):
+            await anyio.lowlevel.checkpoint()
+            yield self._said[at : at + 100]
+
+
 class Pair:
     """Also the transport to its nodes. Only the node that serves has /srv/files."""
 
@@ -76,6 +87,10 @@ class Pair:
         run = partial(subprocess.run, argv, input=command.stdin or b"", capture_output=True)
         done = await anyio.to_thread.run_sync(run)
         return CommandExited(done.returncode, done.stdout, done.stderr)
+
+    @asynccontextmanager
+    async def stream_bytes(self, command, _most):
+        yield Stream(await self.run(command))
 
     async def aclose(self):
         pass

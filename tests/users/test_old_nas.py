@@ -19,24 +19,24 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]  # the image may have
 
 PAGE = manual_text("migrating#Bringing an old NAS's files over")
 USERS = ("anna", "bob", "carl")
-TABLE = 'user,password,groups\nanna,word,"staff, sales"\nbob,word,"staff, sales"\ncarl,word,staff\n'
+TABLE = 'user,password,groups\nanna,the-word,"staff, sales"\nbob,the-word,"staff, sales"\ncarl,the-word,staff\n'
 OLD_NAS = """set -e
 mkdir /volume1 /srv/files/old && mount --bind /srv/files/old /volume1 && groupadd sales
 install -d -m 2777 -g users /volume1/office
-for user in carl bob anna gone; do useradd -g users $user && printf 'word\\nword\\n' | smbpasswd -sa $user; done
+for user in carl bob anna gone; do useradd -g users $user && printf 'the-word\\nthe-word\\n' | smbpasswd -sa $user; done
 gpasswd -M anna,bob sales
 printf '[office]\\npath = /volume1/office\\nread only = no\\nvfs objects = streams_xattr acl_xattr\\n' >/etc/samba/smb.conf
 printf 'create mask = 660\\ndirectory mask = 770\\n' >>/etc/samba/smb.conf
 smbd && until ss -Hltn sport 445 | grep -q .; do sleep 0.1; done
-as() { smbclient //127.0.0.1/office -U $1%word -c "$2"; }
-acl() { smbcacls //127.0.0.1/office "$1" -U anna%word --set "$2"; }
+as() { smbclient //127.0.0.1/office -U $1%the-word -c "$2"; }
+acl() { smbcacls //127.0.0.1/office "$1" -U anna%the-word --set "$2"; }
 as anna 'mkdir hr; mkdir sales; put /etc/hosts "für alle"; put /etc/hosts doc; put /etc/hosts doc:note; put /etc/hosts .plan'
 acl hr 'ACL:anna:ALLOWED/OI|CI/FULL'
 acl .plan 'ACL:anna:ALLOWED/0/FULL,ACL:bob:ALLOWED/0/READ'
 acl sales "ACL:S-1-22-2-$(getent group sales | cut -d: -f3):ALLOWED/OI|CI/FULL"
 as anna 'put /etc/hosts hr/pay; put /etc/hosts sales/offer'
 as gone 'put /etc/hosts left'
-ssh-keygen -A && mkdir -p /root/.ssh && cat >/root/.ssh/authorized_keys && /usr/sbin/sshd
+ssh-keygen -A && mkdir -p /root/.ssh && cat >/root/.ssh/authorized_keys && /usr/sbin/sshd -o PasswordAuthentication=yes
 """
 KEY = """rm -f /root/key; ssh-keygen -qt ed25519 -N '' -f /root/key && mkdir -p /root/.ssh && cat /root/key.pub &&
 printf 'IdentityFile /root/key\\nStrictHostKeyChecking accept-new\\n' >/root/.ssh/config"""
@@ -48,10 +48,38 @@ def rights(node):
     found = {}
     for user in USERS:
         commands = ";".join(f'get "{name}" /dev/null; put /etc/hosts "{name}"' for name in FILES)
-        said = node.run('smbclient //127.0.0.1/office -U "$1%word" -c "$2" 2>&1', user, commands).stdout
+        said = node.run('smbclient //127.0.0.1/office -U "$1%the-word" -c "$2" 2>&1', user, commands).stdout
         said = said.replace("\\", "/")
         found[user] = ["r" * (f"getting file /{name} " in said) + "w" * (f" as /{name} " in said) for name in FILES]
     return found
+
+
+def copies_twice(pair, line, node, old):
+    """Between the copies, people work on both servers."""
+    make = (
+        'cd /volume1/office; mkdir @eaDir old; for name in old/a edited-here "$1" @eaDir/x; do echo old >"$name"; done'
+    )
+    old.run(f"{make}; touch -d yesterday edited-here", "two\nlines", check=True)
+    assert pair.type(line)["copied"] == 9
+    old.run('cd /volume1/office; rm -r old edited-here "$1"; echo new >late', "two\nlines", check=True)
+    node.run("cd /srv/files/office; echo here >edited-here; touch -d 2001-01-01 made-here", check=True)
+    assert pair.type(line)["deleted"] == 2
+    found = node.run("cd /srv/files/office; ls -d @eaDir old two* late *-here; stat -c %a:%G .").stdout
+    assert found.split() == ["edited-here", "late", "made-here", "2770:smb-shares"]
+
+
+def copies_with_a_password_and_from_a_folder(pair, node, old):
+    old.run(
+        "useradd -m keeper && echo 'keeper:a b$c' | chpasswd && runuser -u keeper -- touch /home/keeper/x", check=True
+    )
+    line = "move-in keeper@old-nas:/home/keeper office/kept"
+    pair.type(line, "wrong", code=4)
+    assert "Permission denied" in "".join(pair.visible[-2:])
+    assert pair.type(line, "a b$c")["copied"] > 0
+    assert not [one for one in pair.visible if "a b$c" in one]
+    assert node.run("ls /dev/shm | grep orchestrate").stdout == ""
+    assert pair.type("move-in /srv/files/office/kept office/again")["copied"] > 0
+    assert pair.can("anna", "the-word", "put /etc/hosts again/new", share="office")
 
 
 def test_everybody_has_the_rights_of_before(tmp_path):
@@ -68,17 +96,18 @@ def test_everybody_has_the_rights_of_before(tmp_path):
         pair.serve(first)
         first.run("install -d -m 2770 -g smb-shares /srv/files/office", check=True)
         up = partial(anyio.run, partial(tend_top_folders, load(pair.path), pair, first.name, mends=True))
-        said = ""
-        for line in re.findall(r"^ {7}(\S.*)", PAGE, re.MULTILINE):
-            if line.startswith("orchestrate up"):  # containers have no DRBD, so this is only the end of `up`
+        for line in re.findall(r"^ {7}orchestrate (\S.*)", PAGE, re.MULTILINE):
+            if line.startswith("up"):  # containers have no DRBD, so this is only the end of `up`
                 assert {one.code for one in up()} <= {"share-top-mended"}
-            elif line.startswith("orchestrate "):
-                pair.type(line.removeprefix("orchestrate ").replace("users.csv", str(tmp_path / "users.csv")))
+            elif line.startswith("move-in"):
+                copies_twice(pair, line, first, old)
+            elif line.startswith("check-files"):
+                assert [one["path"] for one in pair.type(line, code=10)["files"]] == ["office/left"]
             else:
-                said = first.run(line, check=True).stdout
-        assert said.split() == ["/srv/files/office/left"]
-        assert pair.can("anna", "word", "get doc:note /dev/null", share="office")
+                pair.type(line.replace("users.csv", str(tmp_path / "users.csv")))
+        assert pair.can("anna", "the-word", "get doc:note /dev/null", share="office")
         assert rights(first) == before
-        assert pair.can("anna", "word", "put /etc/hosts hr/new", share="office")
-        assert not pair.can("bob", "word", "get hr/new /dev/null", share="office")
-        assert first.run("smbcacls //127.0.0.1/office / -U anna%word --set ACL:anna:ALLOWED/0/FULL").returncode
+        assert pair.can("anna", "the-word", "put /etc/hosts hr/new", share="office")
+        copies_with_a_password_and_from_a_folder(pair, first, old)
+        assert not pair.can("bob", "the-word", "get hr/new /dev/null", share="office")
+        assert first.run("smbcacls //127.0.0.1/office / -U anna%the-word --set ACL:anna:ALLOWED/0/FULL").returncode

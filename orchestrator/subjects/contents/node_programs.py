@@ -28,9 +28,22 @@ async def read_on_node(
 ) -> Any:
     """Run a program that only reads, behind the clients' work. Raises StepFailedError."""
     argv = (*IDLE, *node_program_argv(CALLS, program, json.dumps(request)))
+    return await follow_on_node(transport, node, "read the files", argv, CommandEffect.READ, show)
+
+
+async def follow_on_node(
+    transport: Transport,
+    node: str,
+    what: str,
+    argv: tuple[str, ...],
+    effect: CommandEffect,
+    show: Callable[[int, int], None],
+) -> Any:
+    """Run a program that prints its progress and its result as lines of JSON. Raises StepFailedError, which says that
+    the node could not `what`."""
     line, last = bytearray(), dict[str, Any]()
     with anyio.move_on_after(SILENCE_SECONDS) as silence:
-        async with stream_program(transport, node, argv, CommandEffect.READ, LIMIT_SECONDS) as output:
+        async with stream_program(transport, node, argv, effect, LIMIT_SECONDS) as output:
             async for piece in output:
                 silence.deadline = anyio.current_time() + SILENCE_SECONDS
                 *ends, rest = piece.split(b"\n")
@@ -40,10 +53,8 @@ async def read_on_node(
                         show(last["seen"], last["total"])
                 line += rest
     if silence.cancelled_caught:
-        raise failure(
-            f"{node} could not read the files", f"no progress for {SILENCE_SECONDS:.0f} s", "orchestrate status"
-        )
-    return _result(node, "read the files", last, output.outcome)
+        raise failure(f"{node} could not {what}", f"no progress for {SILENCE_SECONDS:.0f} s", "orchestrate status")
+    return _result(node, what, last, output.outcome)
 
 
 async def change_on_node(transport: Transport, node: str, what: str, program: str, **request: object) -> Any:

@@ -27,7 +27,7 @@ programs_with_open() { # DEVICE: as a virtual machine or a loop device has it. u
 }
 
 describe_disk() { # DISK: its make, and whether it is blank. A closed encrypted disk or a raw archive has no signature
-	lsblk -dnP -o MODEL,TRAN,RM "$1"
+	lsblk -dnP -o MODEL,TRAN,RM,ROTA "$1"
 	resolve "$1"
 	look_contents "$disk" 0 "$sys"
 }

@@ -70,9 +70,11 @@ class Hardware:
 def parse_description(device: str, said: OutputSections) -> DiskDescription:
     """Parse what `describe_disk` has printed. lsblk writes odd characters of a model as `\\xNN`, and they stay so."""
     text = said.get(f"about {device}") or ""
-    told = {key: " ".join(value.split()) for key, value in re.findall(r'\b(MODEL|TRAN|RM)="([^"]*)"', text)}
+    told = {key: " ".join(value.split()) for key, value in re.findall(r'\b(MODEL|TRAN|RM|ROTA)="([^"]*)"', text)}
     is_blank = True if "zeros sampled" in text else False if "zeros not at" in text else None
-    return DiskDescription(told.get("MODEL", ""), told.get("TRAN", "").upper(), told.get("RM") == "1", is_blank)
+    return DiskDescription(
+        told.get("MODEL", ""), told.get("TRAN", "").upper(), told.get("RM") == "1", is_blank, told.get("ROTA") == "0"
+    )
 
 
 def parse_hardware(node: str, said: OutputSections) -> Hardware:

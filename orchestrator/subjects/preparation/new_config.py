@@ -195,6 +195,19 @@ def _remarks_on_disk(node: str, disk: FoundDisk) -> Iterator[str]:
         yield f"{disk.device} on {node} is removable or on USB. Make sure that it is the right disk."
 
 
+def _offer_of_caches(pair: NewPair) -> Iterator[str]:
+    """It is only offered, because nobody has agreed that these disks are overwritten."""
+    lines = []
+    for server in pair.servers:
+        chosen = pair.disks[server.node]
+        fit = (one for one in server.disks if not one.used and one.sector_bytes == chosen.sector_bytes)
+        fast = next((one for one in fit if one.about.is_solid_state and not one.about.is_removable), None)
+        if fast is None or chosen.about.is_solid_state or not pair.has_versions:
+            return
+        lines.append(f"cache.{toml_key(server.node)} = {toml_value(fast.stable_name)}")
+    yield f"Each server has an unused SSD. To let it speed up writes, add to [prepare]: {' and '.join(lines)}"
+
+
 def remarks_on(pair: NewPair) -> Iterator[str]:
     """Yield a remark on each point in which the new pair is weaker, or `up` goes further, than the owner may expect."""
     if not has_own_cards(pair.servers, pair.replication, pair.clients):
@@ -209,6 +222,7 @@ def remarks_on(pair: NewPair) -> Iterator[str]:
         yield from _remarks_on_disk(server.node, pair.disks[server.node])
         if pair.protection.witness and not server.watchdog:
             yield f"{server.node} shows no watchdog, so the kernel's softdog is used: orchestrate explain witness"
+    yield from _offer_of_caches(pair)
     if pair.has_versions:
         yield "[versions] keeps previous versions in a fifth of each disk, and slows writes down: orchestrate explain versions"
         yield "For 90 days the servers keep who has changed or deleted which file. To turn that off: orchestrate explain audit"

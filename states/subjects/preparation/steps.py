@@ -21,6 +21,7 @@ class DiskDescription:
     bus: str = ""
     is_removable: bool = False
     is_blank: bool | None = None  # its samples are zeros; None if they could not be read
+    is_solid_state: bool = False
 
     @property
     def traits(self) -> tuple[str, ...]:
