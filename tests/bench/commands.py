@@ -23,7 +23,6 @@ import click
 from attrs import Factory, define, evolve, frozen
 
 from fixtures.lab import LabSpec
-from fixtures.lab.config import ANY_KERNEL
 from fixtures.lab.containers import containers
 from fixtures.torture.versioned_server import BACKUP, START_REPOSITORY
 from orchestrator.subjects.audit.events import FileAction, FileEvent, format_log_line
@@ -34,7 +33,7 @@ from tests.bench.commands_on_node import path_of
 from tests.bench.folder import bench_folder
 from tests.bench.progress import Progress, table
 from tests.lab import working_day_support as day
-from tests.lab.cluster import N1, N2, Cluster, booted, knows_leaking_kernels
+from tests.lab.cluster import N1, N2, Cluster, booted, without_later_keys
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
 from tests.lab.versions_support import serving
@@ -257,7 +256,7 @@ def new_office(folder: Path, layout: str, checkout: Path) -> Iterator[Office]:
         vault.run(START_REPOSITORY, check=True)
         office = Office(evolve(day.describe_pair(lab, folder, layout), program=program_of(checkout, folder)))
         text = office.pair.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n")
-        text = text if knows_leaking_kernels(office.pair.program) else text.replace(ANY_KERNEL, "")
+        text = without_later_keys(text, office.pair.program)
         office.pair.at.write_text(text.replace("[samba]\n", "[samba]\nsync_names = false\n"))
         office.add_to_config(BACKUP.format(repository=f"rest:http://{vault.address}:8000/nas"))
         office.add_to_config("at = []\ntrial_days = 0\n")

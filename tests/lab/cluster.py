@@ -118,10 +118,14 @@ class Said:
         return json.loads(self.out)
 
 
-def knows_leaking_kernels(program: tuple[str, ...]) -> bool:
-    """The checkout of an earlier release would refuse the key `accept_leaking_kernel`."""
-    checkouts = (Path(word.removeprefix("PYTHONPATH=")) for word in program if word.startswith("PYTHONPATH="))
-    return all((one / "states/health/next_kernel.py").exists() for one in checkouts)
+def without_later_keys(text: str, program: tuple[str, ...]) -> str:
+    """That cluster.toml without the keys that `program` would refuse, if it is the checkout of an earlier release."""
+    for checkout in (Path(word.removeprefix("PYTHONPATH=")) for word in program if word.startswith("PYTHONPATH=")):
+        schema = (checkout / "docs/cluster.schema.json").read_text()
+        for key in ("accept_leaking_kernel", "version3", "without"):
+            if f'"{key}"' not in schema:
+                text = re.sub(rf"(?m)^{key} = .*\n", "", text)
+    return text
 
 
 @define
@@ -193,14 +197,15 @@ class Cluster:
             assert old in text, old
             text = text.replace(old, new)
         path = self.lab.config_path.parent / "test.toml"
-        path.write_text(text if knows_leaking_kernels(self.program) else text.replace(ANY_KERNEL, ""))
+        path.write_text(without_later_keys(text, self.program))
         return path
 
     def accept_any_kernel(self) -> None:
         """In the file that `init` has written, if that has a GFS2."""
         text = self.at.read_text() if self.at is not None and self.at.exists() else ""
-        if "[filesystem." in text and "accept_leaking_kernel" not in text and knows_leaking_kernels(self.program):
-            self.at.write_text(text.replace("[cluster]\n", f"[cluster]\n{ANY_KERNEL}"))
+        if "[filesystem." in text and "accept_leaking_kernel" not in text:
+            text = text.replace("[cluster]\n", f"[cluster]\n{ANY_KERNEL}")
+            self.at.write_text(without_later_keys(text, self.program))
 
     def resource(self, *lines: str) -> None:
         """Add lines to [resource.r0]."""
