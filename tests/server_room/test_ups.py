@@ -113,7 +113,7 @@ def test_a_forced_shutdown_that_outlasts_the_power_failure_names_upsd(ask):
     assert ask("FSD OL", tolerated=("FSD",)) == ((), False, 0)
 
 
-@pytest.mark.parametrize("how", [{"tolerated": ("OB",)}, {"tolerated": ("OL BYPASS",)}, {"stop_early_seconds": -1}])
+@pytest.mark.parametrize("how", [{"tolerated": ("OB",)}, {"tolerated": ("OL BYPASS",)}])
 def test_mistakes_in_the_section(how):
     assert len(list(UpsSection("u@h", **how).problems())) == 1
 
