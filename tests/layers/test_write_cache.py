@@ -22,10 +22,29 @@ echo 'write through' >sdc/queue/write_cache
 
 def test_only_the_caching_disks_at_the_bottom_of_the_stack_are_switched(tmp_path):
     calls = 'each_caching_disk "$PWD/dm-1" name_disk; each_caching_disk "$PWD/dm-1" turn_cache_off'
-    named = subprocess.check_output(["sh", "-ec", f"{SYSFS}{SCRIPT}\n{calls}"], cwd=tmp_path, text=True)
+    named = subprocess.check_output(["sh", "-ec", f"{SYSFS}{NVME}{SCRIPT}\n{calls}"], cwd=tmp_path, text=True)
     assert sorted(named.split()) == ["nvme0n1", "sda", "vdb"]
     switches = {one.relative_to(tmp_path).parts[0]: one.read_text() for one in tmp_path.glob("[sv]d?/**/cache_type")}
     assert switches == {"sda": "write through\n", "vdb": "write through\n", "sdd": ""}
+
+
+NVME = """
+nvme() {
+    case $1 in
+    get-feature) [ -e off ] && value=00000000 || value=0x00000001
+        echo "get-feature:0x06 (Volatile Write Cache), Current value:$value" ;;
+    set-feature) [ "$*" = 'set-feature /dev/nvme0n1 --feature-id=6 --namespace-id=0xffffffff --value=0' ] && touch off
+        echo 'set-feature:0x06 (Volatile Write Cache), value:00000000, cdw12:00000000, save:0' ;;
+    esac
+}
+"""
+"""As nvme-cli 2.3 answers for QEMU's controller. That refuses the switch for a single namespace."""
+
+
+def test_an_nvme_disk_is_named_until_its_controller_has_the_cache_off(tmp_path):
+    calls = "; ".join(f'each_caching_disk "$PWD/nvme0n1" {one}' for one in ("name_disk", "turn_cache_off", "name_disk"))
+    said = subprocess.check_output(["sh", "-ec", f"{SYSFS}{NVME}{SCRIPT}\n{calls}"], cwd=tmp_path, text=True)
+    assert said == "nvme0n1\n"
 
 
 SAFE, FAST = ShareSection(filesystem="opt"), ShareSection(filesystem="opt", sync=False)

@@ -17,7 +17,10 @@ SCRIPT = read_scripts("subjects/gfs2/write_cache.sh")
 
 async def turn_write_caches_off(question: Question) -> tuple[Problem, ...]:
     """Return a problem for each node with a disk that keeps its cache."""
-    advice = advise_decision("use other disks, or a UPS and `write_cache = true` in [filesystem.NAME]", "write cache")
+    advice = advise_decision(
+        "install `nvme-cli` for an NVMe disk, or use other disks, or a UPS and `write_cache = true` in [filesystem.NAME]",
+        "write cache",
+    )
     return (await _call_nodes(question, "turn_caches_off", CommandEffect.IDEMPOTENT, advice)).problems
 
 

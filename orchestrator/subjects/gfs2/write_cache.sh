@@ -12,7 +12,14 @@ each_caching_disk() { # FOLDER FUNCTION: calls it with the folder of each disk w
 	[ ! -e "$1/partition" ] || set -- "$(readlink -f "$1/..")" "$2"
 	case ${1##*/} in ubd*) return 0 ;; esac # User-Mode Linux announces a cache, but hands each write to its host
 	[ -r "$1/queue/write_cache" ] && read -r mode <"$1/queue/write_cache" && [ "$mode" = 'write back' ] || return 0
-	"$2" "$1"
+	is_nvme_with_cache_off "$1" || "$2" "$1"
+}
+
+# For NVMe, `queue/write_cache` only says that there is a cache. Feature 6, "Volatile Write Cache", is its switch.
+# It belongs to the controller, so it is set for all namespaces.
+is_nvme() { case ${1##*/} in nvme*) command -v nvme >/dev/null ;; *) false ;; esac; } # FOLDER
+is_nvme_with_cache_off() { # FOLDER
+	is_nvme "$1" && nvme get-feature "/dev/${1##*/}" --feature-id=6 2>/dev/null | grep -Eq 'value: ?(0x)?0+$'
 }
 
 each_caching_disk_of() { # DEVICE FUNCTION
@@ -26,6 +33,7 @@ name_disk() { printf '%s\n' "${1##*/}"; } # FOLDER
 # FOLDER: SATA, SAS and virtio have such a switch. Linux then asks the disk again, so `queue/write_cache` shows a refusal.
 turn_cache_off() {
 	local switch
+	! is_nvme "$1" || nvme set-feature "/dev/${1##*/}" --feature-id=6 --namespace-id=0xffffffff --value=0 >&2
 	for switch in "$1"/device/scsi_disk/*/cache_type "$1/cache_type"; do
 		[ ! -e "$switch" ] || echo 'write through' >"$switch"
 	done

@@ -18,7 +18,8 @@ class PrepareSection:
 
     packages: bool = False
     """Install the packages that are missing, with apt-get, dnf or zypper. With them, apt-get also installs `smartmontools`,
-    and `systemd-timesyncd` if the node has no time service, as far as it finds these two. Values: boolean."""
+    `nvme-cli` if the node has an NVMe disk, and `systemd-timesyncd` if it has no time service, as far as it finds them.
+    Values: boolean."""
     disks: dict[str, str | tuple[str, ...]] = Factory(dict)
     """If a node lacks the first resource's `disk`, `/dev/GROUP/NAME`, make that logical volume on this disk. **That
     overwrites the disk.** A disk with partitions or a signature is refused. The volume is as large as that of the other

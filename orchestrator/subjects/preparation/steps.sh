@@ -2,7 +2,7 @@
 # The output goes to a file, because a lost connection must not end the package manager half-way.
 # Needs: node/look.sh subjects/preparation/look.sh
 install_packages() { # UNITS PACKAGE...: none of UNITS is to start. "A|B" is A if apt knows it, and else B. Sets $optional
-	local optional='smartmontools systemd-timesyncd'
+	local optional='smartmontools nvme-cli systemd-timesyncd'
 	run_package_manager "$@" >/var/log/orchestrate-packages.log 2>&1 && return
 	tail -n 6 /var/log/orchestrate-packages.log
 	return 1
@@ -45,6 +45,7 @@ install_optional_packages() {
 	for package in ${optional:-}; do
 		case $package in
 		smartmontools) ! have smartctl ;;
+		nvme-cli) [ -e /dev/nvme0 ] && ! have nvme ;;
 		*) ! { have chronyd || have ntpd || [ -e "$UNIT_FOLDER/systemd-timesyncd.service" ]; } ;;
 		esac && apt-cache show "$package" >/dev/null 2>&1 || continue
 		apt_install "$package" || printf '%s is not installed, and is not needed to serve\n' "$package"
