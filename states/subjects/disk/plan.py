@@ -14,7 +14,6 @@ from states.subjects.disk.table import DiskWork
 from states.subjects.preparation.plan import EXTENT_KIB, new_volume_kib
 from states.subjects.versions.layout import PoolLayout, holds_versions, pool_layout
 
-RULE = "add-unused-only"
 LEAST_CACHE_KIB = 64 * MIB
 CACHE_PER_MEMORY = {512: 0.5, 4096: 4.0}
 """By the size of a sector. dm-writecache keeps 16 % of a cache's size in memory with small sectors, and 2 % with large
@@ -125,7 +124,7 @@ def refuse_disks(groups: Sequence[VolumeGroup]) -> Refused | None:
     """Refuse the whole work if any disk of any node is unfit, so that one node does not grow alone."""
     unfit = [why for group in groups for why in _reasons_against(group)]
     advice = advise_edit("name unused disks in [prepare], or empty these with `wipefs -a DISK`")
-    return Refused(RULE, "add disks", "; ".join(unfit), advice) if unfit else None
+    return Refused("add-unused-only", "add disks", "; ".join(unfit), advice) if unfit else None
 
 
 def _reasons_against(group: VolumeGroup) -> Iterator[str]:
@@ -156,7 +155,7 @@ def refuse_new_group(group: VolumeGroup, volume_kib: int) -> Refused | None:
     if not unfit and not holds_versions(pool_in_new_group(group).data_kib, volume_kib):
         unfit = [f"the disks of {group.node} are too small for a pool with a volume of {format_size(volume_kib)}"]
     advice = advise_edit(f"in [prepare], name the disks that {group.node} has now. A new one has to be blank")
-    return Refused(RULE, f"rebuild the pool on {group.node}", "; ".join(unfit), advice) if unfit else None
+    return Refused("add-unused-only", f"rebuild the pool on {group.node}", "; ".join(unfit), advice) if unfit else None
 
 
 def describe_work(group: VolumeGroup) -> Iterator[str]:
