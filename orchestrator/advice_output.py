@@ -18,6 +18,7 @@ COMMANDS_WITH_CONFIG = (
     "restart",
     "update",
     "move",
+    "move-in",
     "drill",
     "wipe",
     "rebuild-pool",

@@ -46,7 +46,7 @@ ALSO_REACHES = {
     "room:resize:SmallDevice": {"SmallFileSystem"},
     "installation:copy_program:NoProgram": {"Admitted"},
     "installation:exchange_keys:Copied": {"AsWished"},
-    "installation:start_guard:NoGuard": {"AsWished"},
+    "witness-installation:start_guard:NoGuard": {"AsWished"},
     # the same, or another cluster manager has to be paused first
     "recovery:agree:Assessed": {"Managed", "VictimEvacuated", "VictimDemoted"},
     # the comparison has two results

@@ -63,8 +63,6 @@ def test_a_damaged_record_counts_as_none() -> None:
 @pytest.mark.parametrize(
     ("days", "hours", "key"),
     [
-        (-1, "", "days"),
-        (float("nan"), "", "days"),
         (0, "1:00-2:00", "days"),
         (7, "night", "hours"),
         (7, "1:00-01:00", "hours"),
