@@ -140,7 +140,9 @@ def describe_section(kind: type[AttrsInstance]) -> SectionDescription:
     head = re.fullmatch(r"(\[\S+\]): (.+)", ast.get_docstring(source) or "", re.DOTALL)
     if head is None:
         raise ValueError(f'{kind.__name__} needs a docstring of the form "[heading]: Text."')
-    written, types, keys = _attribute_docstrings(source), section_key_types(kind), {}
+    bases = (_classes_in_file(inspect.getfile(one))[one.__name__] for one in kind.__mro__ if has(one))
+    written = {key: text for base in bases for key, text in _attribute_docstrings(base).items()}
+    types, keys = section_key_types(kind), {}
     for one in fields(kind):
         if has(types[one.name]) or named_section_class(types[one.name]) is not None:
             continue

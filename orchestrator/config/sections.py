@@ -23,7 +23,7 @@ from orchestrator.config.stack_sections import (
     server_name_from,
 )
 from orchestrator.config.supervise import SuperviseSection
-from orchestrator.subjects.backup.section import BackupSection
+from orchestrator.subjects.backup.section import BackupSection, FurtherBackupSection
 from orchestrator.subjects.domain.section import DomainSection
 from orchestrator.subjects.exports.section import ExportSection
 from orchestrator.subjects.preparation.section import PrepareSection
@@ -346,6 +346,7 @@ class Config:
     prepare: PrepareSection = field(factory=PrepareSection, kw_only=True)
     versions: VersionsSection | None = field(default=None, kw_only=True)
     backup: BackupSection = field(factory=BackupSection, kw_only=True)
+    backup_to: dict[str, FurtherBackupSection] = field(factory=dict, kw_only=True)
     smart: SmartSection = field(factory=SmartSection, kw_only=True)
     ups: UpsSection | None = field(default=None, kw_only=True)
     path: Path = Path("cluster.toml")
@@ -364,6 +365,11 @@ class Config:
     def storage_nodes(self) -> tuple[str, ...]:
         """The nodes that have the data, in the order of the file: the first is promoted first."""
         return tuple(name for name, node in self.node.items() if node.storage)
+
+    @property
+    def backup_places(self) -> dict[str, BackupSection]:
+        """[backup] as "", and each [backup_to.NAME] by its name."""
+        return {"": self.backup, **self.backup_to}
 
     @property
     def quorum_only_nodes(self) -> tuple[str, ...]:
@@ -755,6 +761,7 @@ IDENTIFYING_KEYS = {
     "filesystem": "resource",
     "share": "filesystem",
     "export": "write",
+    "backup_to": "repository",
     "service": "resource",
 }
 """Sections with names of the user's, each with a key by which one is known."""

@@ -10,6 +10,7 @@ from ipaddress import IPv4Interface
 
 from orchestrator.config.sections import Config
 from orchestrator.subjects.fencing.section import unsafe_agent_problems
+from states.subjects.backup.place import section_of_place
 
 SAMPLE_BACKUP_PASSWORD = "a-long-random-password"  # noqa: S105 - it is refused
 VARIABLE = re.compile(r"\$\{[A-Za-z_][A-Za-z0-9_]*(?::?-[^}]*)?\}|\A\$[A-Z_][A-Z0-9]*_[A-Z0-9_]+\Z")
@@ -67,8 +68,10 @@ def _secret_keys_and_values(config: Config) -> Iterator[tuple[str, str]]:
             at = f"node.{name}.fence.device.{label}" if label else f"node.{name}.fence"
             yield from ((f"{at}.options.{key}", value) for key, value in device.options.items())
     yield from ((f"resource.{name}.shared_secret", section.shared_secret) for name, section in config.resource.items())
-    yield from (("backup.repository", config.backup.repository), ("backup.password", config.backup.password))
-    yield from ((f"backup.environment.{name}", value) for name, value in config.backup.environment.items())
+    for place, backup in config.backup_places.items():
+        at = section_of_place(place)
+        yield from ((f"{at}.repository", backup.repository), (f"{at}.password", backup.password))
+        yield from ((f"{at}.environment.{name}", value) for name, value in backup.environment.items())
     alerts = config.supervise.alerts
     yield from (("supervise.alerts.webhook", alerts.webhook), ("supervise.alerts.heartbeat", alerts.heartbeat))
     yield from (("supervise.alerts.apprise", url) for url in alerts.apprise)

@@ -157,7 +157,6 @@ def find_config_problems(config: Config) -> list[str]:
     found += stack_problems(config)
     found += nfs_problems(config)
     found += [text for find in exported_by_subjects("validate", "mistakes") for text in find(config)]
-    found += config.backup.problems(config.mounts)
     if config.cluster.uses_cman:
         found += rhcs_problems(config)
         found += ["backup: it needs Python 3, which the nodes of profile rhcs lack"] * bool(config.backup.repository)

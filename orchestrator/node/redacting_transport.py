@@ -93,7 +93,8 @@ class SecretRedactor:
         private |= {line for one in config.service.values() for line in (*one.check.commands, *one.trials)}
         found |= {value for _, value in passwords} | set(url_queries(config))
         alerts = config.supervise.alerts
-        found |= {alerts.webhook, alerts.heartbeat, *alerts.apprise, *config.backup.secrets}
+        found |= {alerts.webhook, alerts.heartbeat, *alerts.apprise}
+        found |= {one for section in config.backup_places.values() for one in section.secrets}
         found |= {shlex.quote(one) for one in found}
         return cls(
             tuple(sorted((one for one in found if len(one) >= MIN_SECRET_CHARACTERS), key=len, reverse=True)),

@@ -15,6 +15,7 @@ import pytest
 from attrs import evolve
 from click.testing import CliRunner
 
+from fixtures.sim.layers.stage import stack_config
 from orchestrator.subjects.backup import command as cli
 from orchestrator.subjects.backup import start as starting
 from orchestrator.subjects.backup.command import stop_backup
@@ -24,6 +25,8 @@ from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.backup.sheet import SheetTrial
 from orchestrator.transport import CommandExited
 from states.subjects.backup.record import BackupRecord, GoodBackup, GoodTrial, JobOnNode, Stage
+
+CONFIG = evolve(stack_config(), backup=BackupSection("/media/usb", "a-password"))
 
 
 def test_a_call_needs_only_a_bare_python(tmp_path):
@@ -41,12 +44,11 @@ def test_a_call_needs_only_a_bare_python(tmp_path):
 
 def test_a_stop_is_recorded_before_the_job_ends(monkeypatch):
     nodes, known = mock.AsyncMock(), KnownBackups(BackupRecord(), {}, JobOnNode("n2", True, False, Stage.BACKUP, 0))
-    monkeypatch.setattr("orchestrator.subjects.backup.command._read_config_with_backup", lambda _: None)
-    monkeypatch.setattr(
-        "orchestrator.subjects.backup.command._run", lambda _, work: anyio.run(work, None, nodes, known)
-    )
+    monkeypatch.setattr(cli, "read_config", lambda _: CONFIG)
+    monkeypatch.setattr(cli.BackupNodes, "of", lambda *_: nodes)
+    monkeypatch.setattr(cli, "_run", lambda _, __, work: anyio.run(work, mock.Mock(config=CONFIG), nodes, known))
     CliRunner().invoke(stop_backup, ["--json"], catch_exceptions=False)
-    assert [name for name, *_ in nodes.mock_calls] == ["keep", "call"]
+    assert [name for name, *_ in nodes.mock_calls] == ["read", "keep", "call"]
 
 
 @pytest.mark.parametrize(
@@ -69,8 +71,8 @@ def test_a_backup_that_was_running_already_does_not_pass_for_a_new_one(monkeypat
     job, trials = JobOnNode("n2", True, False, Stage.BACKUP, 0), [False]
     states = [KnownBackups(BackupRecord(trial=GoodTrial(0, "n2", 7, 1)), {}, job)]
 
-    async def start(*_, trial):
-        trials.append(trial)
+    async def start(_site, _facts, _known, wish):
+        trials.append(wish.trial)
         states.append(evolve(states[-1], job=job))
 
     async def follow(*_):
@@ -82,11 +84,10 @@ def test_a_backup_that_was_running_already_does_not_pass_for_a_new_one(monkeypat
     nodes.read_all.return_value = states[0]
     site = mock.Mock(watch=mock.Mock(show_message=partial(click.echo, err=True)))
     for module, name, value in (
-        (cli, "_read_config_with_backup", mock.Mock()),
+        (cli, "read_config", lambda _: CONFIG),
         (cli, "carry_out_job", lambda _, __, work, **___: anyio.run(work, site)),
-        (cli, "BackupNodes", lambda *_: nodes),
+        (cli.BackupNodes, "of", lambda *_: nodes),
         (cli, "follow_job", follow),
-        (starting, "BackupNodes", lambda *_: nodes),
         (starting, "start_backup", start),
         (starting, "look_at_all_nodes", mock.AsyncMock()),
     ):
@@ -97,8 +98,8 @@ def test_a_backup_that_was_running_already_does_not_pass_for_a_new_one(monkeypat
 
 
 def test_a_sheet_that_is_sent_to_a_file_is_private(tmp_path, monkeypatch):
-    for name in ("_read_config_with_backup", "render_sheet"):
-        monkeypatch.setattr(cli, name, mock.Mock(return_value="secret"))
+    monkeypatch.setattr(cli, "read_config", lambda _: CONFIG)
+    monkeypatch.setattr(cli, "render_sheet", mock.Mock(return_value="secret"))
     monkeypatch.setattr(cli, "_run", lambda *_: (None, SheetTrial(True)))
     with (sheet := tmp_path / "sheet.toml").open("w") as file, redirect_stdout(file):
         sheet.chmod(0o644)
@@ -114,7 +115,7 @@ def test_a_backup_of_a_few_bytes_does_not_look_empty():
 @pytest.mark.parametrize("count", [0, 1])
 def test_a_list_with_the_backups_of_a_lost_pair_does_not_say_that_there_is_none(monkeypatch, count):
     stored = [SimpleNamespace(time="2026-01-31T21:00:00Z", files=3, bytes={"files": 32})] * count
-    monkeypatch.setattr(cli, "_read_config_with_backup", mock.Mock())
+    monkeypatch.setattr(cli, "read_config", lambda _: CONFIG)
     monkeypatch.setattr(cli, "_run", lambda *_: (KnownBackups(BackupRecord(), {}, None), stored))
     ran = CliRunner().invoke(cli.list_backups, obj={}, catch_exceptions=False)
     assert ("no backup" in ran.stdout) == (count == 0)

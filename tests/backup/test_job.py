@@ -26,6 +26,7 @@ def recorded_backup(tmp_path, **more):
         "first": "files",
         "with_ctdb": False,
         "trial": False,
+        "keep_days": 0,
         "environment": {},
         "files": {},
         "secrets": ["a-secret"],

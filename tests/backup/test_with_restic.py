@@ -200,14 +200,11 @@ def test_a_folder_is_a_repository_only_while_its_disk_is_mounted(tmp_path):
 def test_two_callers_at_once_make_one_repository_and_one_mark(tmp_path):
     with started_office(tmp_path) as office, ThreadPoolExecutor() as pool:
         office.serve(office.first)
-        call = partial(
-            BackupNodes(office, load(office.path).backup).call,
-            *(office.first.name, "the backup", "prepare_backup"),
-            mount="/srv/files",
-            with_ctdb=False,
-            may_create=True,
-        )
-        assert len({answer["pair"] for answer in pool.map(anyio.run, [call] * 2)}) == 1
+        call = partial(BackupNodes(office, load(office.path).backup).call, office.first.name, "the backup")
+        prepare = partial(call, "prepare_backup", mount="/srv/files", with_ctdb=False)
+        (pair,) = {answer["pair"] for answer in pool.map(anyio.run, [prepare] * 2)}
+        create = partial(call, "open_for_backup", pair=pair, may_create=True, is_new_disk=False)
+        list(pool.map(anyio.run, [create] * 2))
         assert len(office.vault.run("ls /root/store/nas/keys").stdout.split()) == 1
 
 

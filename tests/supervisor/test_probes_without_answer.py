@@ -25,7 +25,7 @@ from states.health.unserved import WRITES_WAIT, facts_with_probed_outages, refus
 from states.model.facts import NodeFacts
 from states.model.problem import Problem, Severity, SideOf
 from states.model.state_enums import Node
-from states.subjects.backup.problems import RESTORE_UNFINISHED, SUBJECT
+from states.subjects.backup.problems import RESTORE_UNFINISHED
 from states.subjects.backup.record import BackupRecord
 from states.subjects.symptoms.problems import FILE_SYSTEM_ERRORS
 from states.subjects.users.problems import ACCOUNT_CONFLICT, ACCOUNTS_UNTRUSTED, AccountDifferences
@@ -111,7 +111,7 @@ def test_a_restore_may_run_on_the_node_that_has_not_answered(monkeypatch, answer
     known = KnownBackups(BackupRecord(), dict.fromkeys(answering, BackupRecord()), None)
     monkeypatch.setattr(BackupNodes, "read", AsyncMock(return_value=known))
     config = evolve(CONFIG, backup=evolve(CONFIG.backup, repository="/backups"))
-    assert stays("backups", Problem(RESTORE_UNFINISHED, SUBJECT, "runs"), config=config) is is_kept
+    assert stays("backups", Problem(RESTORE_UNFINISHED, "backup", "runs"), config=config) is is_kept
 
 
 @pytest.mark.parametrize("step", [1, -1])

@@ -21,20 +21,28 @@ from attrs import asdict
 
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
-from orchestrator.cli.common import connect_to_nodes, read_config, wall_clock
+from orchestrator.cli.common import confirm_or_abort, connect_to_nodes, read_config, wall_clock
 from orchestrator.cli.invocation import carry_out_job
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
 from orchestrator.errors import RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.job import JobSite
-from orchestrator.subjects.backup.files_command import find_files, restore_files
-from orchestrator.subjects.backup.nodes import FILE_JOB_DIR, BackupNodes, KnownBackups, require_backup_section
+from orchestrator.subjects.backup.files_command import find_files, json_option, place_name_option, restore_files
+from orchestrator.subjects.backup.nodes import (
+    FILE_JOB_DIR,
+    BackupNodes,
+    KnownBackups,
+    NodeFailedError,
+    require_backup_section,
+)
 from orchestrator.subjects.backup.restore import follow_job
 from orchestrator.subjects.backup.sheet import SheetTrial, render_sheet, try_repository
-from orchestrator.subjects.backup.start import BackupResult, make_backup
+from orchestrator.subjects.backup.start import BackupResult, BackupWish, make_backup
 from orchestrator.subjects.users.account_commands import align_columns
 from states.model.size_format import format_size
+from states.subjects.backup.causes import BLANK_DISK
+from states.subjects.backup.place import place_option
 from states.subjects.backup.problems import DECIDE, PAUSED, describe_job, left_out_problem
 from states.subjects.backup.record import JobOnNode
 from states.subjects.backup.restore import StoredBackup
@@ -55,8 +63,6 @@ MAY_LEAVE_RESTORE = (
     "You may leave with Ctrl-C, and the restore goes on. Then type `orchestrate up` again: only that starts the shares."
 )
 
-json_option = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
-
 
 @click.group(cls=SuggestingGroup)
 def backups() -> None:
@@ -72,15 +78,19 @@ backups.add_command(restore_files)
 @backups.command("now")
 @click.option("--trial", is_flag=True, help="Also try a restore, even if none is due.")
 @click.option("--no-wait", is_flag=True, help="Return when the backup has begun.")
+@click.option("--new-disk", is_flag=True, help="Set up the blank disk that is mounted now, and do not ask.")
+@place_name_option
 @json_option
 @click.pass_obj
-def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
+def back_up_now(obj: Options, trial: bool, no_wait: bool, new_disk: bool, place: str, as_json: bool) -> int:
     """Back up the files as they are now. The backup goes on if you leave with Ctrl-C.
 
     If a backup is running already, this command follows that one to its end, and then makes another one."""
 
-    async def back_up(site: JobSite) -> BackupResult:
-        nodes = BackupNodes(site.remote.transport, site.remote.config.backup)
+    config, wish = require_backup_section(read_config(obj), place), BackupWish(place, trial, new_disk)
+
+    async def back_up(wish: BackupWish, site: JobSite) -> BackupResult:
+        nodes = BackupNodes.of(site.remote.transport, config, place)
 
         async def follow(node: str) -> None:
             with job_progress(MAY_LEAVE_BACKUP, quiet=as_json) as show:
@@ -89,35 +99,48 @@ def back_up_now(obj: Options, trial: bool, no_wait: bool, as_json: bool) -> int:
         known = await nodes.read_all(site.remote.config)
         if known.is_paused:
             click.echo(add_current_config_flag(DAMAGE_IS_STORED), err=True)
-        return await make_backup(site, known, None if no_wait else follow, trial=trial)
+        return await make_backup(site, known, None if no_wait else follow, wish)
 
-    known, has_latest_changes = carry_out_job(obj, _read_config_with_backup(obj), back_up, quiet=as_json)
+    try:
+        known, has_latest_changes = carry_out_job(obj, config, partial(back_up, wish), quiet=as_json)
+    except NodeFailedError as error:
+        if error.failure.code != BLANK_DISK or as_json or not sys.stdin.isatty():
+            raise
+        confirm_or_abort(
+            f"On {error.failure.node}, {error.failure.said}. Use the disk that is mounted there for backups?"
+        )
+        known, has_latest_changes = carry_out_job(obj, config, partial(back_up, wish._replace(is_new_disk=True)))
     if not has_latest_changes:
-        click.echo(add_current_config_flag(NOT_STARTED + " --trial" * trial), err=True)
+        click.echo(
+            add_current_config_flag(" ".join((NOT_STARTED, *["--trial"] * trial, *place_option(place)))), err=True
+        )
     click.echo(json.dumps(_known_to_json(known)) if as_json else "\n".join(_describe(known)))
     if not no_wait:
-        _warn_of_left_out(known)
+        _warn_of_left_out(known, place)
     return 0
 
 
 @backups.command("list")
+@place_name_option
 @json_option
 @click.pass_obj
-def list_backups(obj: Options, as_json: bool) -> int:
+def list_backups(obj: Options, place: str, as_json: bool) -> int:
     """List the complete backups in the repository, and show the one that is running. Changes nothing."""
 
     async def ask(
         _: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups
     ) -> tuple[KnownBackups, list[StoredBackup]]:
-        return known, list(await nodes.list_backups(list(known.copies)[-1]))
+        return known, list(await nodes.list_backups(nodes.reader(known)))
 
-    known, stored = _run(_read_config_with_backup(obj), ask)
+    config = require_backup_section(read_config(obj), place)
+    known, stored = _run(config, place, ask)
     if as_json:
         click.echo(json.dumps({"backups": [asdict(one) for one in stored], **_known_to_json(known)}))
     else:
         table = [table_of_backups(stored)] if stored else []
-        click.echo("\n".join((*table, *_describe(known, has_stored=bool(stored)))))
-        _warn_of_left_out(known)
+        others = (f"For [backup_to.{one}], add --place {one}." for one in config.backup_to if not place)
+        click.echo("\n".join((*table, *_describe(known, has_stored=bool(stored)), *others)))
+        _warn_of_left_out(known, place)
     return 0
 
 
@@ -127,7 +150,7 @@ def list_backups(obj: Options, as_json: bool) -> int:
 def stop_backup(obj: Options, as_json: bool) -> int:
     """Stop the backup or restore that is running. The next backup does not send again what this one has stored."""
 
-    async def stop(_: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> tuple[JobOnNode | None, str]:
+    async def stop(remote: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> tuple[JobOnNode | None, str]:
         if known.job is None or not known.job.runs:
             job = (await nodes.read(known.copies, about_files=True)).job
             if job is None or not job.runs:
@@ -135,11 +158,13 @@ def stop_backup(obj: Options, as_json: bool) -> int:
             await nodes.call(job.node, "the stop", "stop_job", job_folder=FILE_JOB_DIR)
             return job, "To see how to finish it: orchestrate status"
         if not known.job.restores:  # first, because a supervisor repeats a backup that is only interrupted
-            await nodes.keep(known, skipped=wall_clock())
+            place = known.job.place if known.job.place in remote.config.backup_to else ""
+            stopped = BackupNodes.of(remote.transport, remote.config, place)
+            await stopped.keep(await stopped.read(known.copies), skipped=wall_clock())
         await nodes.call(known.job.node, "the stop", "stop_job")
         return known.job, "To go on: orchestrate up" if known.job.restores else "The next one begins at its usual time."
 
-    job, then = _run(_read_config_with_backup(obj), stop)
+    job, then = _run(require_backup_section(read_config(obj)), "", stop)
     text = "Nothing to do: no backup is running."
     if job is not None:
         text = f"Stopped the {'restore' if job.restores else 'backup'} on {job.node}. {then}"
@@ -149,8 +174,9 @@ def stop_backup(obj: Options, as_json: bool) -> int:
 
 @backups.command("sheet")
 @click.option("--json", "as_json", is_flag=True, help="Print the sheet's text in a JSON object.")
+@place_name_option
 @click.pass_obj
-def print_sheet(obj: Options, as_json: bool) -> int:
+def print_sheet(obj: Options, place: str, as_json: bool) -> int:
     """Print all that you need after the loss of both servers. It has the password, so keep it safe, and elsewhere.
 
     It tries the repository, and warns if the sheet does not open it."""
@@ -159,16 +185,16 @@ def print_sheet(obj: Options, as_json: bool) -> int:
         size = known.record.backup.bytes if known.record.backup else None
         return size, await run_with_busy_notice("trying the repository", partial(try_repository, nodes, known))
 
-    config = _read_config_with_backup(obj)
+    config = require_backup_section(read_config(obj), place)
     try:
-        size, trial = _run(config, try_sheet)
+        size, trial = _run(config, place, try_sheet)
     except RefusedError:  # the servers may be lost already
         size, trial = None, SheetTrial(None, "no node answers")
-    sheet = trial.as_comment() + render_sheet(config, size)
+    sheet = trial.as_comment() + render_sheet(config, size, place)
     _make_output_file_private()
     click.echo(json.dumps({"sheet": sheet, "opens": trial.opens}) if as_json else sheet, nl=as_json)
     if not trial.opens:
-        click.echo(add_current_config_flag(trial.as_warning()), err=True)
+        click.echo(add_current_config_flag(trial.as_warning(place)), err=True)
     return 0
 
 
@@ -226,17 +252,15 @@ def job_progress(introduction: str, *, quiet: bool) -> Iterator[Callable[[JobOnN
             click.echo("\r\x1b[K", err=True, nl=False)
 
 
-def _read_config_with_backup(obj: Options) -> Config:
-    return require_backup_section(read_config(obj))
-
-
-def _run(config: Config, work: Callable[[NodeScriptRunner, BackupNodes, KnownBackups], Awaitable[Result]]) -> Result:
+def _run(
+    config: Config, place: str, work: Callable[[NodeScriptRunner, BackupNodes, KnownBackups], Awaitable[Result]]
+) -> Result:
     """Connect to the nodes, read what they know about the backups, and run `work`. Raises RefusedError if no node
     answers."""
 
     async def connect_and_work() -> Result:
         async with connect_to_nodes(config) as remote:
-            nodes = BackupNodes(remote.transport, config.backup)
+            nodes = BackupNodes.of(remote.transport, config, place)
             return await work(remote, nodes, await nodes.read_all(config))
 
     return anyio.run(connect_and_work)
@@ -253,6 +277,9 @@ def _describe(known: KnownBackups, *, has_stored: bool = False) -> Iterator[str]
             f"Last backup: {_local_time(backup.at)}, by {backup.node}. Files: {backup.files}, new or changed: "
             f"{backup.read_files}. The repository grew by {format_size(backup.added_bytes / 1024)}."
         )
+    if len(known.record.disks) > 1:
+        for number, disk in enumerate(known.record.disks, 1):
+            yield f"Disk {number} has its last backup from {_local_time(disk.at)}."
     if (trial := known.record.trial) is not None:
         yield f"Last trial restore: {_local_time(trial.at)}. {trial.files} files came back with their content and rights."
     if known.job is not None and known.job.runs:
@@ -261,9 +288,9 @@ def _describe(known: KnownBackups, *, has_stored: bool = False) -> Iterator[str]
         yield add_current_config_flag(f"{PAUSED}.\n  next: {DECIDE}")
 
 
-def _warn_of_left_out(known: KnownBackups) -> None:
+def _warn_of_left_out(known: KnownBackups, place: str) -> None:
     if known.record.backup is not None and known.record.backup.left_out:
-        found = left_out_problem(known.record.backup)
+        found = left_out_problem(known.record.backup, place)
         text = f"warning: {found.what}.\n  seen: {found.evidence}\n  next: {found.remedy}"
         click.echo(add_current_config_flag(text), err=True)
 
@@ -277,6 +304,7 @@ def _known_to_json(known: KnownBackups) -> dict[str, object]:
     return {
         "last_backup": record.backup and asdict(record.backup),
         "last_trial": record.trial and asdict(record.trial),
+        "disks": [asdict(one) for one in record.disks],
         "running": running,
         "is_paused": known.is_paused,
     }

@@ -35,6 +35,7 @@ from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.paths import as_typed, format_time, parse_path
 from states.model.job import JobKind
 from states.model.size_format import format_size
+from states.subjects.backup.place import place_option
 
 SOMETHING_TO_DO = 10
 SHOWN_NAMES = 10
@@ -53,19 +54,23 @@ NO_WAY_BACK = (
 )
 
 json_option = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
+place_name_option = click.option(
+    "--place", metavar="NAME", default="", help="Use [backup_to.NAME] instead of [backup]."
+)
 
 
 @click.command("find")
 @click.argument("text")
 @click.option("--since", type=MomentOption(), help=f"Search only the backups from then on, and do not ask: {FORMS}.")
+@place_name_option
 @json_option
 @click.pass_obj
-def find_files(obj: dict[str, Path | None], text: str, since: float | None, as_json: bool) -> int:
+def find_files(obj: dict[str, Path | None], text: str, since: float | None, place: str, as_json: bool) -> int:
     """Find files and folders in all backups, by a part of their name. Changes nothing.
 
     Letter case is ignored, and no character has a special meaning. The newest backup comes first, and each name is
     printed when it is found. At a terminal, it asks before it searches more than the last seven backups."""
-    config = require_backup_section(read_config(obj))
+    config = require_backup_section(read_config(obj), place)
     if not text or "/" in text:
         raise ConfigError("a part of one name was expected, without its folders, such as: offer")
     rows: list[tuple[str, str]] = []
@@ -81,11 +86,9 @@ def find_files(obj: dict[str, Path | None], text: str, since: float | None, as_j
 
     async def run(search: NameSearch | None, count: int) -> NameSearch:
         async with connect_to_nodes(config) as remote:
-            nodes = BackupNodes(remote.transport, config.backup)
+            nodes = BackupNodes.of(remote.transport, config, place)
             if search is None:
-                search = await NameSearch.begin(
-                    nodes, list((await nodes.read_all(config)).copies)[-1], text, since or 0
-                )
+                search = await NameSearch.begin(nodes, nodes.reader(await nodes.read_all(config)), text, since or 0)
             await search.go_on(nodes, count, show)
             return search
 
@@ -95,7 +98,7 @@ def find_files(obj: dict[str, Path | None], text: str, since: float | None, as_j
         newest = format_time(seconds_of(search.waiting[0]["time"]))
         if click.confirm(f"Also search the backups of {newest} and before ({len(search.waiting)})?", not rows):
             anyio.run(run_with_busy_notice, SEARCHING, partial(run, search, sys.maxsize))
-    _print_end_of_search(config, search, is_partial=bool(search.waiting) or since is not None, as_json=as_json)
+    _print_end_of_search(config, search, place, is_partial=bool(search.waiting) or since is not None, as_json=as_json)
     return 0
 
 
@@ -103,7 +106,7 @@ def _typed_path(config: Config, found: dict[str, Any]) -> str:
     return as_typed(config, "{mount}/{path}".format(**found))
 
 
-def _print_end_of_search(config: Config, search: NameSearch, *, is_partial: bool, as_json: bool) -> None:
+def _print_end_of_search(config: Config, search: NameSearch, place: str, *, is_partial: bool, as_json: bool) -> None:
     found = [
         {"path": _typed_path(config, one), "is_folder": one["is_folder"], "backup": one["time"]} for one in search.found
     ]
@@ -113,7 +116,7 @@ def _print_end_of_search(config: Config, search: NameSearch, *, is_partial: bool
         click.echo(f"No backup{' that was searched' * is_partial} has a name with {shown_path(search.text)} in it.")
     else:
         path, when = shown_path(found[0]["path"]), format_time(seconds_of(found[0]["backup"]))
-        command = shlex.join(("orchestrate", "backups", "restore", path, "--at", when))
+        command = shlex.join(("orchestrate", "backups", "restore", path, "--at", when, *place_option(place)))
         more = "There are more. Type a longer part of the name.\n" * search.has_more
         click.echo(more + add_current_config_flag(f"To restore the first one: {command}"))
 
@@ -130,10 +133,18 @@ def _print_end_of_search(config: Config, search: NameSearch, *, is_partial: bool
 @click.option("--to", metavar="PATH", help="Restore under this name, and leave PATH as it is.")
 @click.option("--plan", "only_plan", is_flag=True, help="Only show what would be restored. Changes nothing.")
 @click.option("--yes", is_flag=True, help="Do not ask.")
+@place_name_option
 @json_option
 @click.pass_obj
 def restore_files(
-    obj: dict[str, Path | None], path: str, time: str | None, to: str | None, only_plan: bool, yes: bool, as_json: bool
+    obj: dict[str, Path | None],
+    path: str,
+    time: str | None,
+    to: str | None,
+    only_plan: bool,
+    yes: bool,
+    place: str,
+    as_json: bool,
 ) -> int:
     """Restore a file, a folder or a share from a backup, with owners and ACLs.
 
@@ -141,8 +152,8 @@ def restore_files(
 
     It shows what it will do, and asks. With [versions], it takes a version before it overwrites anything. It replaces no
     file that a client has open, and deletes nothing. Users and passwords stay as they are."""
-    config = require_backup_section(read_config(obj))
-    plan = anyio.run(run_with_busy_notice, "comparing the files", partial(_plan, config, path, to, time))
+    config = require_backup_section(read_config(obj), place)
+    plan = anyio.run(run_with_busy_notice, "comparing the files", partial(_plan, config, path, to, time, place))
     changes, when = plan.changes, format_time(seconds_of(plan.time))
     if not (as_json and (only_plan or yes)):
         click.echo("\n".join((f"From the backup of {when}:", *_lines_of(changes, PLANNED))), err=as_json)
@@ -172,14 +183,14 @@ def restore_files(
     return StepFailedError.code if "failed" in changes["counts"] else 0
 
 
-async def _plan(config: Config, path: str, to: str | None, time: str | None) -> FileRestorePlan:
+async def _plan(config: Config, path: str, to: str | None, time: str | None, place: str) -> FileRestorePlan:
     source, target = parse_path(config, path), None if to is None else parse_path(config, to)
     if target is not None and (source.mount != target.mount or not target.names or not source.names):
         raise ConfigError(f"with --to, both paths have to name a file or folder in the mount of {source.mount}")
     if time is not None:
         backups_up_to((), time)  # a mistake is reported before the nodes are asked
     async with connect_to_nodes(config, compare=False) as remote:
-        plan = await plan_file_restore(remote, source, target, time)
+        plan = await plan_file_restore(remote, source, target, time, place)
         if plan.count:
             await plan.require_room(remote)
         return plan

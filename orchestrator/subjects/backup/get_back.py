@@ -28,6 +28,7 @@ from orchestrator.text.sanitize import sanitize_text
 from states.model.facts import ClusterFacts
 from states.model.job import JobKind
 from states.rules.jobs import time_of_unfinished_restore
+from states.subjects.backup.place import place_option
 from states.subjects.backup.record import JobOnNode
 from states.subjects.backup.restore import refuse_files_without_room
 from states.subjects.backup.table import FILE_RESTORE, FileRestoreState
@@ -94,9 +95,14 @@ class NameSearch:
                 show(new)
 
 
-def _serving_node(config: Config, facts: ClusterFacts, mount: str) -> str:
-    if found := nodes_with(config, facts, f"mount {mount}"):
-        return found[0]
+def _serving_node(config: Config, facts: ClusterFacts, mount: str, only: str) -> str:
+    """`only`: the node that has the repository; "" if both reach it."""
+    found = nodes_with(config, facts, f"mount {mount}")
+    if found and only in ("", *found):
+        return only or found[0]
+    if found:
+        then = f"orchestrate move {mount} --to {only}" if mount in config.service else "orchestrate status"
+        raise failure("The backup cannot be reached", f"it is on {only}, but {found[0]} has the files", then)
     silent = [f"{node.name} cannot be asked" for node in facts.nodes if not node.reachable]
     seen = ", and ".join((f"no node that answers has mounted {config.mounts[mount]}", *silent))
     raise failure("The files cannot be reached", seen, "orchestrate status")
@@ -114,6 +120,7 @@ class FileRestorePlan:
     free_bytes: int
     versions: GuardSettings | None
     facts: ClusterFacts
+    place: str
 
     @property
     def time(self) -> str:
@@ -134,7 +141,7 @@ class FileRestorePlan:
     def arguments(self) -> tuple[str, ...]:
         """The words with which the command finishes this restore."""
         source, target = (place.typed for place in (self.source, self.target))
-        return source, "--at", self.time, *(("--to", target) if self.job["is_copy"] else ())
+        return source, "--at", self.time, *(("--to", target) if self.job["is_copy"] else ()), *place_option(self.place)
 
     async def require_room(self, remote: NodeScriptRunner) -> None:
         """Raise RefusedError if the file system or a pool of the versions lacks the room."""
@@ -153,8 +160,8 @@ class FileRestorePlan:
         """Restore the files, and return what was changed. `show` gets the bytes that are fetched, and all of them. Raises
         RefusedError, LeaseHeldError and StepFailedError."""
         config, mount, done = site.remote.config, self.source.mount, Changes()
-        facts, nodes = await look_at_all_nodes(site.remote), BackupNodes(site.remote.transport, config.backup)
-        node = _serving_node(config, facts, mount)
+        facts, nodes = await look_at_all_nodes(site.remote), BackupNodes.of(site.remote.transport, config, self.place)
+        node = _serving_node(config, facts, mount, nodes.section.node)
 
         async def keep_present() -> None:
             if self.versions is not None and (taken := await take_version(site, self.versions, facts)):
@@ -167,8 +174,8 @@ class FileRestorePlan:
 
         async def fetch_and_place() -> None:
             running.leaves_work = True
-            place = {"mount": config.mounts[mount], "hidden": HIDDEN_FOLDERS, "overwrites": self.overwrites}
-            state = await nodes.start_job(node, "file-restore", about_files=True, **self.job, **place)
+            where = {"mount": config.mounts[mount], "hidden": HIDDEN_FOLDERS, "overwrites": self.overwrites}
+            state = await nodes.start_job(node, "file-restore", about_files=True, **self.job, **where)
             await running.works_as(state["pid"])
             done.update(_as_typed(self.target, await _await_result(nodes, node, show_everywhere)))
             running.has_left_files_out = "failed" in done["counts"]
@@ -205,23 +212,23 @@ def _as_typed(target: PathInMount, changes: Changes) -> Changes:
 
 
 async def plan_file_restore(
-    remote: NodeScriptRunner, source: PathInMount, to: PathInMount | None, time: str | None
+    remote: NodeScriptRunner, source: PathInMount, to: PathInMount | None, time: str | None, place: str
 ) -> FileRestorePlan:
     """Compare a path with the last backup up to `time`, or else with that of its unfinished restore, or with the last
     one that has the path. Raises ConfigError and StepFailedError."""
     config, mount = remote.config, source.mount
-    nodes = BackupNodes(remote.transport, config.backup)
+    nodes = BackupNodes.of(remote.transport, config, place)
     facts = await look_at_all_nodes(remote)
-    node = _serving_node(config, facts, mount)
+    node = _serving_node(config, facts, mount, nodes.section.node)
     time = time or time_of_unfinished_restore(facts, JobKind.BACKUP_RESTORE, source.typed, (to or source).typed) or None
     backups = [one for one in (await nodes.list_backups(node)).values() if mount in one["ids"]]
     if not (backups := backups if time is None else backups_up_to(backups, time)[-1:]):
         when = f" of {time} or before" if time else ""
         raise ConfigError(f"there is no backup{when}.\n  To list them: orchestrate backups list")
     question = {"typed": source.names, "to": to and to.names, "must_be_gone": time is None and to is None}
-    place = {"mount_name": mount, "mount": config.mounts[mount], "hidden": HIDDEN_FOLDERS}
+    where = {"mount_name": mount, "mount": config.mounts[mount], "hidden": HIDDEN_FOLDERS}
     found = await nodes.call(
-        node, WORK, "plan_restore", about_files=True, limit=SEARCH_SECONDS, backups=backups, **question, **place
+        node, WORK, "plan_restore", about_files=True, limit=SEARCH_SECONDS, backups=backups, **question, **where
     )
     if found["outcome"] != "planned":
         raise ConfigError(_why_not_planned(found, source, to or source, backups[0]["time"] if time else None))
@@ -229,7 +236,14 @@ async def plan_file_restore(
     has_versions = versions is not None and any(one.name == mount for one in versions.mounts)
     changes = _as_typed(to or source, found["changes"])
     return FileRestorePlan(
-        source, to or source, found["job"], changes, found["free_bytes"], versions if has_versions else None, facts
+        source,
+        to or source,
+        found["job"],
+        changes,
+        found["free_bytes"],
+        versions if has_versions else None,
+        facts,
+        place,
     )
 
 

@@ -66,7 +66,9 @@ def further_mounts(saved: Table, first: str) -> list[str]:
     return [name for kind in ("service", "filesystem") for name in saved.get(kind, {}) if name != first]
 
 
-def merge_configs(new_text: str, saved: Table, first: str, sheet: BackupSection, time: str) -> str:
+def merge_configs(
+    new_text: str, saved: Table, first: str, sheet: BackupSection, time: str, place_of_sheet: str = ""
+) -> str:
     """Return the text of a cluster.toml that joins the new servers' settings with those of the backup. `new_text`: as
     `init` writes it for blank servers. `first`: the file system of the backup that had the users."""
     new = tomllib.loads(new_text)
@@ -87,7 +89,16 @@ def merge_configs(new_text: str, saved: Table, first: str, sheet: BackupSection,
         merged["samba"] = samba | layout | {"name": samba.get("name") or server_name_from(saved["cluster"]["name"])}
     merged["supervise"] = new["supervise"] | _without(saved.get("supervise", {}), "resources", "layers")
     access = {"repository": sheet.repository, "password": sheet.password, "environment": sheet.environment}
-    merged["backup"] = saved.get("backup", {}) | access | {"restore": time}
+    merged["backup"] = _without(saved.get("backup", {}), "restore_from") | {"restore": time}
+    if "backup_to" in saved:
+        merged["backup_to"] = {name: dict(one) for name, one in saved["backup_to"].items()}
+    if place_of_sheet:
+        merged["backup"]["restore_from"] = place_of_sheet
+    for name, backup in {"": merged["backup"], **merged.get("backup_to", {})}.items():
+        if name == place_of_sheet:
+            backup.update(access)
+        if backup.get("node") and (name == place_of_sheet or backup["node"] not in new["node"]):
+            backup["node"] = next(iter(new["node"]))  # `init` has read the backup there
     return HEADING.format(time=time) + "".join(line for name, one in merged.items() for line in _lines((name,), one))
 
 
@@ -134,7 +145,9 @@ def write_rebuilt_pair(
         raise ConfigError(f"nothing was written, because {sizes}.\n  Put larger disks in. Then type the same again")
     former = path.with_suffix(".toml.before")
     files[former.name] = files.pop("cluster.toml")
-    files[path.name] = merge_configs(render_new_pair(pair), saved, first, sheet, chosen.time).encode()
+    files[path.name] = merge_configs(
+        render_new_pair(pair), saved, first, sheet, chosen.time, settings["place"]
+    ).encode()
     for name, content in files.items():
         _write_beside(path, name, content)
     another = f"To choose another one, delete {path} and {former}, and type `init` with --backup TIME."

@@ -42,7 +42,7 @@ from states.subjects.backup.schedule import BackupSchedule, lost_attempt, withou
 FILE_JOB_DIR = f"{RECORD_PATHS['BACKUP_JOB_DIR']}.files"
 """A restore of single files has a folder of its own, so that it need not wait for a backup."""
 STATE_SCRIPT = read_scripts("subjects/backup/state.sh")
-SHOW_BACKUPS, SHOW_FILE_JOB = f"{STATE_SCRIPT}\nshow_backups", f"{STATE_SCRIPT}\nshow_backup_job {FILE_JOB_DIR}"
+SHOW_FILE_JOB = f"{STATE_SCRIPT}\nshow_backup_job {FILE_JOB_DIR}"
 ON_NODE = "orchestrator.subjects.backup.on_node"
 CALL_SECONDS = 900.0
 """A node without a cache has to fetch the index of the repository."""
@@ -51,8 +51,8 @@ CALL_SECONDS = 900.0
 class NodeFailedError(StepFailedError):
     """A call to a node has failed. `failure` says why. `task`: replaces the advice that follows from the failure."""
 
-    def __init__(self, work: str, failure: Failure, task: str = "") -> None:
-        found = explain_failure(BACKUP_FAILED, work, failure, ())
+    def __init__(self, work: str, failure: Failure, task: str = "", place: str = "") -> None:
+        found = explain_failure(BACKUP_FAILED, work, failure, (), place)
         seen = sanitize_text(found.evidence)
         super().__init__(f"{found.what}.\n  seen: {seen}\n  next: {task or found.remedy}. Then type the same again")
         self.failure = failure
@@ -62,13 +62,14 @@ class NodeFailedError(StepFailedError):
 class KnownBackups:
     """What the nodes know about backups. `copies`: the record of each node that has answered. `job`: one that runs, or
     else a restore that has failed. `is_paused`: the owner has not decided about ransomware. `with_job`: the nodes
-    that have had a job since their boot."""
+    that have had a job since their boot. `may_unplug`: the repository is on one node's disk, which is not mounted."""
 
     record: BackupRecord
     copies: Mapping[str, BackupRecord]
     job: JobOnNode | None
     is_paused: bool = False
     with_job: frozenset[str] = frozenset()
+    may_unplug: bool = False
 
     @property
     def lost(self) -> Failure | None:
@@ -83,10 +84,24 @@ class KnownBackups:
 
 @frozen
 class BackupNodes:
-    """The nodes of a pair, and its repository."""
+    """The nodes of a pair, and the repository of one place."""
 
     transport: Transport
     section: BackupSection
+    place: str = ""
+
+    @classmethod
+    def of(cls, transport: Transport, config: Config, place: str) -> BackupNodes:
+        """Those of a place that cluster.toml has."""
+        return cls(transport, config.backup_places[place], place)
+
+    @property
+    def _record_suffix(self) -> str:
+        return f".{self.place}" if self.place else ""
+
+    def reader(self, known: KnownBackups) -> str:
+        """The node that is to read the repository."""
+        return self.section.node or list(known.copies)[-1]
 
     async def call(
         self,
@@ -110,7 +125,8 @@ class BackupNodes:
             "signs": {"full": SIGNS[BackupCause.FULL], "missing": SIGNS[BackupCause.MISSING]},
             "cache": CACHE,
             "job_folder": FILE_JOB_DIR if about_files else RECORD_PATHS["BACKUP_JOB_DIR"],
-            "record_file": RECORD_PATHS["BACKUPS_FILE"],
+            "record_file": RECORD_PATHS["BACKUPS_FILE"] + self._record_suffix,
+            "place": self.place,
             "last_folder": RECORD_PATHS["LAST_DIR"],
             **more,
         }
@@ -121,10 +137,10 @@ class BackupNodes:
         if not isinstance(outcome, CommandExited) or outcome.code:
             code = NOT_FOUND if isinstance(outcome, CommandExited) and outcome.code == NOT_FOUND else 0
             failure = Failure(time.time(), node, Stage.START, code, str(outcome)[-300:])
-            raise NodeFailedError(work, failure, task_if_gone(node, outcome))
+            raise NodeFailedError(work, failure, task_if_gone(node, outcome), self.place)
         answer = json.loads(outcome.stdout)
         if "failure" in answer:
-            raise NodeFailedError(work, Failure.from_json(answer["failure"]))
+            raise NodeFailedError(work, Failure.from_json(answer["failure"]), place=self.place)
         return answer["result"]
 
     async def start_job(self, node: str, kind: str, **more: Any) -> dict[str, Any]:
@@ -149,7 +165,9 @@ class BackupNodes:
     async def read(self, nodes: Iterable[str], *, about_files: bool = False) -> KnownBackups:
         """Read the backup record and the job of each node. Starts no process on a node. `about_files`: read only the job
         that restores single files."""
-        script = SHOW_FILE_JOB if about_files else SHOW_BACKUPS
+        is_disk = bool(self.section.node) and self.section.repository.startswith("/")
+        mounts = "show_mount_points; " * is_disk
+        script = SHOW_FILE_JOB if about_files else f"{STATE_SCRIPT}\n{mounts}show_backups {self._record_suffix}"
 
         async def ask(node: str) -> str | None:
             return output_of(await self.transport.run(builtin_command(node, script, (), CommandEffect.READ, 20)))
@@ -162,10 +180,13 @@ class BackupNodes:
             for node, one in said.items()
         )
         jobs = list(filter(None, found))
-        results = (job.record for job in jobs if job.record is not None)
+        results = (job.record for job in jobs if job.record is not None and job.place == self.place)
         record = newest_record((*copies.values(), *results), self.section.shown_repository)
         is_paused = any("paused" in one for one in said.values())
-        return KnownBackups(record, copies, current_job(jobs, record), is_paused, frozenset(job.node for job in jobs))
+        points = said.get(self.section.node, {}).get("mounts", "").splitlines()
+        may_unplug = bool(points) and not any(f"{self.section.repository}/".startswith(f"{one}/") for one in points)
+        with_job = frozenset(job.node for job in jobs)
+        return KnownBackups(record, copies, current_job(jobs, record), is_paused, with_job, may_unplug)
 
     async def keep(self, known: KnownBackups, **changes: Any) -> KnownBackups:
         """Change the record, and give it to each node that lacks it. Raises NodeFailedError if no node has it then."""
@@ -191,8 +212,13 @@ class BackupNodes:
         return {StoredBackup(one["time"], one["cluster"], one["files"], one["bytes"]): one for one in listed}
 
 
-def require_backup_section(config: Config) -> Config:
-    """Return the configuration. Raises ConfigError if it has no [backup]."""
+def require_backup_section(config: Config, place: str = "") -> Config:
+    """Return the configuration. Raises ConfigError if it has no [backup], or not that place."""
+    if place not in config.backup_places:
+        has = f" It has: {', '.join(config.backup_to)}." * bool(config.backup_to)
+        raise ConfigError(
+            f"{config.path} has no [backup_to.{place}].{has}\n  For the place of [backup], leave --place out"
+        )
     if not config.backup.repository:
         raise ConfigError(f"{config.path} has no [backup]\n  To read how to write one: orchestrate explain backup")
     return config
@@ -200,7 +226,7 @@ def require_backup_section(config: Config) -> Config:
 
 def schedule_of(section: BackupSection) -> BackupSchedule:
     """Return the backup schedule that cluster.toml sets."""
-    return BackupSchedule(section.minutes, section.trial_days, section.trial_percent)
+    return BackupSchedule(section.minutes, section.trial_days, section.trial_percent, bool(section.keep_days))
 
 
 def first_mount(config: Config) -> str:

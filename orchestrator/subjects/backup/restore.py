@@ -60,7 +60,7 @@ async def restore_backup(site: JobSite, facts: ClusterFacts, show: Callable[[Job
     """Restore the backup that cluster.toml names, or follow the restore that runs. Return False if the backup was
     restored before. Raises RefusedError, ConfigError, LeaseHeldError and StepFailedError."""
     config = site.remote.config
-    nodes, time = BackupNodes(site.remote.transport, config.backup), config.backup.restore
+    nodes, time = BackupNodes.of(site.remote.transport, config, config.backup.restore_from), config.backup.restore
     homes = {name: nodes_with(config, facts, f"mount {name}") for name in config.mounts}
     if unmounted := [name for name, found in homes.items() if not found]:
         raise StepFailedError(f"no node has mounted {unmounted[0]}.\n  next: orchestrate status")
@@ -116,12 +116,13 @@ def _choose_node(config: Config, facts: ClusterFacts, targets: list[RestoreTarge
     is_served = any(one.state is Layer.UP for one in servers) or supervisor_status_of_nodes(facts, "").watched
     if refused := refuse_restore(time, targets, is_served=bool(is_served)):
         raise RefusedError(refused)
-    node = next(iter(nodes_with(config, facts, *(f"mount {name}" for name in config.mounts))), None)
+    only = config.backup_places[config.backup.restore_from].node
+    homes = nodes_with(config, facts, *(f"mount {name}" for name in config.mounts))
+    node = next((one for one in homes if only in ("", one)), None)
     if node is None:
         advice = advise_edit("delete `prefer` from each service, and type `orchestrate down`", UP)
-        raise RefusedError(
-            Refused("restore-onto-blank", f"restore the backup of {time}", "no node has all file systems", advice)
-        )
+        seen = f"{only} has the backup, but not all file systems" if only else "no node has all file systems"
+        raise RefusedError(Refused("restore-onto-blank", f"restore the backup of {time}", seen, advice))
     return node
 
 

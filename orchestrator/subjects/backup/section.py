@@ -1,4 +1,4 @@
-"""The section [backup] of cluster.toml."""
+"""The sections [backup] and [backup_to.NAME] of cluster.toml."""
 
 from __future__ import annotations
 
@@ -57,6 +57,16 @@ class BackupSection:
     restore: str = ""
     """The backup that `up` [restores onto a blank pair](../emergencies/fire.md) before it serves. `init --from-sheet`
     writes it. Values: a time that `orchestrate backups list` prints."""
+    restore_from: str = ""
+    """Where that backup is. Empty: in this section's repository. Values: NAME of a `[backup_to.NAME]`."""
+    node: str = ""
+    """The only node that reaches the repository, as with [a USB disk](../guide/backup.md#a-usb-disk). Empty: both do.
+    Values: node name."""
+    keep_days: Annotated[int, DAYS, Range(0, 36600)] = 0
+    """Keep all backups of so many days, and [delete older ones](../guide/backup.md#deleting-old-backups). Only days
+    with a backup count. 0: delete none."""
+    keep_months: Annotated[int, Range(0, 1200)] = 0
+    """Beside these, keep the last backup of so many months. Values: months."""
 
     @property
     def shown_repository(self) -> str:
@@ -89,6 +99,8 @@ class BackupSection:
             yield "backup: a [service.NAME] with a `mount` was expected in this file, or a [filesystem.NAME]"
         if any(f"{self.repository}/".startswith(f"{mount}/") for mount in mounts.values()):
             yield "backup.repository: a place outside the replicated disk was expected"
+        if self.keep_months and not self.keep_days:
+            yield "backup.keep_months: `keep_days` was expected beside it, such as keep_days = 30"
         if len(self.minutes) < len(self.at):
             yield f'backup.at: times like ["12:30", "22:00"] were expected, found {list(self.at)}'
         if self.restore and not re.fullmatch(BACKUP_TIME, self.restore, re.ASCII):
@@ -109,3 +121,8 @@ class BackupSection:
                 yield "backup.environment: variables were expected that name neither the repository nor its password"
         if self.repository.startswith("s3:") and not all(map(self.environment.get, S3_KEYS)):
             yield f"backup.environment: S3 needs {' and '.join(S3_KEYS)}"
+
+
+@frozen
+class FurtherBackupSection(BackupSection):
+    """[backup_to.NAME]: [One more place](../guide/backup.md#several-places) for backups, beside that of `[backup]`."""

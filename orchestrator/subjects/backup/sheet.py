@@ -20,7 +20,8 @@ from states.health.last_tests import last_successes
 from states.model.facts import ClusterFacts
 from states.model.size_format import format_size
 from states.subjects.backup.causes import BackupCause, diagnose
-from states.subjects.backup.problems import EXPLANATIONS
+from states.subjects.backup.place import place_option
+from states.subjects.backup.problems import back_up_now, explain_cause
 
 HEADING = """\
 # The backup of the file server {name}
@@ -57,29 +58,30 @@ class SheetTrial:
         """The first lines of the sheet, because a warning on a terminal is soon forgotten."""
         return "" if self.opens else f"# {self._sentence}\n#\n"
 
-    def as_warning(self) -> str:
+    def as_warning(self, place: str) -> str:
         """The warning for a sheet that is not known to open the repository."""
-        return f"warning: {self._sentence}\n  next: {self.task} print it again: orchestrate backups sheet"
+        again = " ".join(("orchestrate backups sheet", *place_option(place)))
+        return f"warning: {self._sentence}\n  next: {self.task} print it again: {again}"
 
 
 async def try_repository(nodes: BackupNodes, known: KnownBackups) -> SheetTrial:
     """Let a node open the repository with the secrets of the sheet."""
     try:
-        await nodes.call(list(known.copies)[-1], "the trial of the sheet", "try_repository")
+        await nodes.call(nodes.reader(known), "the trial of the sheet", "try_repository")
     except NodeFailedError as error:
         cause, seen = diagnose(error.failure)
-        if cause is BackupCause.MISSING and known.record.backup is None:
-            return SheetTrial(None, "there is no repository yet", "after `orchestrate backups now`,")
-        why, task = (words.format(node=error.failure.node) for words in EXPLANATIONS[cause])
+        if cause in (BackupCause.MISSING, BackupCause.BLANK_DISK) and known.record.backup is None:
+            return SheetTrial(None, "there is no repository yet", f"after `{' '.join(back_up_now(nodes.place))}`,")
+        why, task = explain_cause(cause, error.failure.node, nodes.place)
         why += f": {sanitize_text(seen)}" if cause is BackupCause.UNKNOWN else ""
         is_wrong = cause in (BackupCause.WRONG_PASSWORD, BackupCause.LOGIN_REFUSED, BackupCause.MISSING)
         return SheetTrial(False if is_wrong else None, why, f"{task}. Then")
     return SheetTrial(True)
 
 
-def render_sheet(config: Config, used_bytes: int | None) -> str:
+def render_sheet(config: Config, used_bytes: int | None, place: str = "") -> str:
     """Return the text of the sheet, with the secrets. `used_bytes`: of the last backup."""
-    section = config.backup
+    section = config.backup_places[place]
     needs = {
         "/": "mount the repository's folder",
         "s": "let root log in to the repository's server, as `orchestrate explain sftp` says",
@@ -89,7 +91,9 @@ def render_sheet(config: Config, used_bytes: int | None) -> str:
         name=config.cluster.name,
         size=f" (the files take {format_size(used_bytes / 1024)})" if used_bytes else "",
         fencing="\n# If both are to serve again, each one needs a BMC." if config.filesystem else "",
-        access=f"\n# On both servers, {needs[section.repository[0]]}." if by_hand else "",
+        access=f"\n# On {'the first server' if section.node else 'both servers'}, {needs[section.repository[0]]}."
+        if by_hand
+        else "",
         addresses=" and ".join(config.samba_addresses) or "the addresses of the servers",
     )
     keys = {"repository": section.repository, "password": section.password}

@@ -46,6 +46,14 @@ OTHER_START_SECONDS = 60
 """So long a command waits for another backup to begin, or for the record of a killed one to run out."""
 
 
+class BackupWish(NamedTuple):
+    """`trial`: try a restore even if none is due. `is_new_disk`: a blank disk may get a repository."""
+
+    place: str = ""
+    trial: bool = False
+    is_new_disk: bool = False
+
+
 class BackupResult(NamedTuple):
     """`has_latest_changes`: False if the backup that runs had begun before the command."""
 
@@ -62,19 +70,18 @@ def serving_node(config: Config, facts: ClusterFacts) -> str | None:
     )
 
 
-async def start_backup(site: JobSite, facts: ClusterFacts, known: KnownBackups, *, trial: bool = False) -> None:
-    """Record the attempt, take the snapshots, and leave the rest to the node that has them. `trial`: try a restore even
-    if none is due. Raises LeaseHeldError, or else NodeFailedError, RefusedError or StepFailedError, which the record of
-    the backups then has, too."""
+async def start_backup(site: JobSite, facts: ClusterFacts, known: KnownBackups, wish: BackupWish) -> None:
+    """Record the attempt, take the snapshots, and leave the rest to the node that has them. Raises LeaseHeldError, or
+    else NodeFailedError, RefusedError or StepFailedError, which the record of the backups then has, too."""
     remote, clock = site.remote, site.clock
     if (server := serving_node(remote.config, facts)) is None:
         raise RefusedError(Refused("layer-needs-lower", "back up", "no node serves", Advice("to see why", STATUS)))
-    nodes, resources = BackupNodes(remote.transport, remote.config.backup), resources_with_mounts(remote.config)
+    nodes, resources = BackupNodes.of(remote.transport, remote.config, wish.place), resources_with_mounts(remote.config)
     async with running_job(site, site.new_job(JobKind.BACKUP, server), facts, resources[0]) as running:
         known = await nodes.keep(known, **changes_for_new_attempt(known.current_record, clock()))
-        backup = _Backup(running, nodes, known, AsyncExitStack(), trial)
+        backup = _Backup(running, nodes, known, AsyncExitStack(), wish)
         try:
-            reader = choose_node(remote, facts, resources[0])
+            reader = choose_node(remote, facts, resources[0], nodes.section.node)
             async with backup.snapshots:
                 works = {
                     "open_repository": RowWork(server, backup.open_repository),
@@ -99,7 +106,7 @@ class _Backup:
     nodes: BackupNodes
     known: KnownBackups
     snapshots: AsyncExitStack
-    trial: bool
+    wish: BackupWish
     prepared: dict[str, Any] = Factory(dict)
     views: list[ConsistentView] = Factory(list)
 
@@ -114,7 +121,14 @@ class _Backup:
             "prepare_backup",
             mount=self.config.mounts[first_mount(self.config)],
             with_ctdb=has_ctdb_identity(self.config),
+        )
+        await self.nodes.call(
+            self.nodes.section.node or self.running.job.node,
+            "the backup",
+            "open_for_backup",
+            pair=self.prepared["pair"],
             may_create=self.known.record.backup is None,  # one that has vanished must not be replaced without a word
+            is_new_disk=self.wish.is_new_disk,
         )
 
     async def take_snapshots(self) -> None:
@@ -127,7 +141,8 @@ class _Backup:
         if lacking := [mount for mount in config.mounts.values() if mount not in folders]:
             raise StepFailedError(f"the snapshot lacks {lacking[0]}, because no node has a file system mounted there")
         self.known = await self.nodes.keep(self.known, storing_on=views[0].node)
-        record, schedule = self.known.record, schedule_of(config.backup)
+        record, section = self.known.record, self.nodes.section
+        schedule = schedule_of(section)
         state = await self.nodes.start_job(
             views[0].node,
             "backup",
@@ -142,11 +157,13 @@ class _Backup:
             mounts=config.mounts,
             view_top=views[0].folder,
             validity_checks=[view.validity_check for view in views],
-            upload_kib=round(config.backup.upload_limit * KIB_IN_MBIT),
-            download_kib=round((config.backup.download_limit or config.backup.upload_limit) * KIB_IN_MBIT),
-            most_read_bytes=round(config.backup.trial_gigabytes * 1e9),
-            trial=self.trial or schedule.is_trial_due(record, now),
+            upload_kib=round(section.upload_limit * KIB_IN_MBIT),
+            download_kib=round((section.download_limit or section.upload_limit) * KIB_IN_MBIT),
+            most_read_bytes=round(section.trial_gigabytes * 1e9),
+            trial=self.wish.trial or schedule.is_trial_due(record, now),
             part=schedule.part_to_read(record),
+            keep_days=0 if self.known.is_paused else section.keep_days,
+            keep_months=section.keep_months,
         )
         for view in views:
             await view.leave_to(state["keeper"])
@@ -155,39 +172,41 @@ class _Backup:
 
 
 async def make_backup(
-    site: JobSite, known: KnownBackups, follow: Callable[[str], Awaitable[object]] | None, *, trial: bool
+    site: JobSite, known: KnownBackups, follow: Callable[[str], Awaitable[object]] | None, wish: BackupWish
 ) -> BackupResult:
     """Back up the files as they are now. `follow`: waits for the backup on a node; None to return when it has begun.
     One that is running already lacks the latest changes, so another one follows it. Raises as `start_backup`."""
-    nodes = BackupNodes(site.remote.transport, site.remote.config.backup)
-    for is_second in (False, True):
+    nodes, is_second = BackupNodes.of(site.remote.transport, site.remote.config, wish.place), False
+    while True:
         if known.job is not None and known.job.runs and known.job.restores:
             raise LeaseHeldError(f"{describe_job(known.job)}.\n  To follow it: orchestrate up")
-        is_running = known.job is not None and known.job.runs
-        has_started = not is_running and await _start_unless_overtaken(site, nodes, known, trial=trial)
+        running = known.job if known.job is not None and known.job.runs else None
+        has_started = running is None and await _start_unless_overtaken(site, nodes, known, wish)
         known = await nodes.read(known.copies)
         if known.job is not None and known.job.runs:
             if follow is None:
-                break
+                return BackupResult(known, has_latest_changes=has_started)
+            running = running or known.job
             await follow(known.job.node)
         known = await nodes.keep(await nodes.read(known.copies))
-        if known.lost is not None:
-            raise NodeFailedError("the backup", known.lost)
-        _raise_if_failed(known.record)
-        if has_started or is_second:  # a second one has begun after this command, whoever has started it
-            return BackupResult(known, has_latest_changes=True)
+        if has_started or running is None or running.place == wish.place:
+            if known.lost is not None:
+                raise NodeFailedError("the backup", known.lost, place=wish.place)
+            _raise_if_failed(known.record, wish.place)
+            if has_started or is_second:  # a second one has begun after this command, whoever has started it
+                return BackupResult(known, has_latest_changes=True)
+            is_second = True
         site.watch.show_message("The backup that was running has ended. Another one begins, for the latest changes.")
-    return BackupResult(known, has_latest_changes=has_started)
 
 
-async def _start_unless_overtaken(site: JobSite, nodes: BackupNodes, known: KnownBackups, *, trial: bool) -> bool:
+async def _start_unless_overtaken(site: JobSite, nodes: BackupNodes, known: KnownBackups, wish: BackupWish) -> bool:
     """Return False if another backup has begun, as that of a supervisor does right after the first `up`."""
     facts = await look_at_all_nodes(site.remote)
     site.watch.show_message("Opening the repository, and taking a snapshot.")
     deadline = anyio.current_time() + OTHER_START_SECONDS
     while True:
         try:
-            await start_backup(site, facts, known, trial=trial)
+            await start_backup(site, facts, known, wish)
         except LeaseHeldError:
             now = await nodes.read(known.copies)  # a backup that has already ended shows in the changed record
             if (now.job is not None and now.job.runs) or now.record.backup != known.record.backup:
@@ -202,15 +221,17 @@ async def _start_unless_overtaken(site: JobSite, nodes: BackupNodes, known: Know
             return True
 
 
-def _raise_if_failed(record: BackupRecord) -> None:
+def _raise_if_failed(record: BackupRecord, place: str) -> None:
     """Raise an error if the last backup or its trial restore has failed. Only the last attempt counts, because the
     record keeps an earlier failure until the same work succeeds."""
     if record.backup_failure is not None and record.backup_failure.at >= record.started:
-        raise NodeFailedError("the backup", record.backup_failure)
+        raise NodeFailedError("the backup", record.backup_failure, place=place)
     if record.backup is None or record.backup.at < record.started:
         raise StepFailedError("The backup was interrupted.\n  next: type the same again")
     if record.trial_failure is not None:
-        raise NodeFailedError("the backup is stored, but its trial restore", record.trial_failure)
+        raise NodeFailedError("the backup is stored, but its trial restore", record.trial_failure, place=place)
+    if record.expiry_failure is not None and record.expiry_failure.at >= record.started:
+        raise NodeFailedError("the backup is stored, but the deletion of old ones", record.expiry_failure, place=place)
 
 
 def _config_files(config: Config) -> dict[str, str]:

@@ -7,9 +7,15 @@ show_backup_job() {
 }
 
 # This node's job and its record of backups. The job comes first, because it writes the record before it ends.
-show_backups() {
-	local line
+show_backups() { # [.PLACE]
+	local line file="$BACKUPS_FILE${1:-}"
 	show_backup_job $BACKUP_JOB_DIR
 	[ ! -e $UNDECIDED_FILE ] || printf '==paused\n'
-	[ ! -e $BACKUPS_FILE ] || { read -r line <$BACKUPS_FILE && printf '==record\n%s\n' "$line"; } || [ -r $BACKUPS_FILE ]
+	[ ! -e "$file" ] || { read -r line <"$file" && printf '==record\n%s\n' "$line"; } || [ -r "$file" ]
+}
+
+show_mount_points() { # without those that only wait for their disk
+	local where type
+	printf '==mounts\n'
+	while read -r _ where type _; do [ "$type" = autofs ] || printf '%b\n' "$where"; done </proc/mounts
 }

@@ -11,6 +11,7 @@ from states.subjects.backup.record import Failure, Stage
 NOT_FOUND, SOME_FILES_UNREAD = 127, 3
 NODE_SILENT, NODE_BOOTED, ENDED_EARLY = 1001, 1002, 1003
 """Codes that no program can have, for an attempt without a result."""
+BLANK_DISK = 1004
 CACHE = "/var/cache/orchestrate"
 SHOWN_CHARACTERS = 300
 
@@ -33,6 +34,7 @@ class BackupCause(Enum):
     UNREACHABLE = "unreachable"
     NO_SFTP_SESSION = "no-sftp-session"
     MISSING = "missing"
+    BLANK_DISK = "blank-disk"
     DAMAGED = "damaged"
     NODE_SILENT = "node-silent"
     NODE_BOOTED = "node-booted"
@@ -52,7 +54,7 @@ SIGNS = {
     BackupCause.UNREACHABLE: r"connection (refused|reset|timed out|lost)|no route to host|network is unreachable|no such host"
     r"|could not resolve|i/o timeout|handshake timeout|no answer within|: 50[234] ",
     BackupCause.NO_SFTP_SESSION: r"unable to start the sftp session",  # restic sometimes loses the line in which ssh says why
-    BackupCause.MISSING: r"(repository|config/?>|file|key|bucket) does not exist|no such file or directory",
+    BackupCause.MISSING: r"(repository|config/?>|file|key|bucket) does not exist|no such (file or directory|device)",
     BackupCause.DAMAGED: r"ciphertext verification failed|is damaged|invalid data returned|not found in (the )?(index|repo)"
     r"|does not match id|hash does not match|repository contains errors",
 }
@@ -68,13 +70,14 @@ BY_CODE = {
     NODE_SILENT: BackupCause.NODE_SILENT,
     NODE_BOOTED: BackupCause.NODE_BOOTED,
     ENDED_EARLY: BackupCause.INTERRUPTED,
+    BLANK_DISK: BackupCause.BLANK_DISK,
 }
 BY_STAGE = {
     Stage.SNAPSHOT: BackupCause.NO_SNAPSHOT,
     Stage.OWNER: BackupCause.OTHER_PAIR,
     Stage.COMPARE: BackupCause.DIFFERS,
 }
-READING_STAGES = (Stage.SAMPLE, Stage.CHECK, Stage.RESTORE)
+READING_STAGES = (Stage.SAMPLE, Stage.CHECK, Stage.EXPIRE, Stage.RESTORE)
 
 
 def diagnose(failure: Failure) -> tuple[BackupCause, str]:

@@ -9,6 +9,7 @@ from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestr
 from states.model.resync_estimate import format_time_left
 from states.model.size_format import format_size
 from states.subjects.backup.causes import CACHE, BackupCause, diagnose
+from states.subjects.backup.place import place_option, section_of_place
 from states.subjects.backup.record import BackupRecord, Failure, GoodBackup, JobOnNode, Stage
 from states.subjects.backup.schedule import BackupSchedule
 
@@ -17,10 +18,17 @@ BACKUP_OLD = ProblemKind("backup-old", Severity.WARNING)
 BACKUP_LACKS_FILES = ProblemKind("backup-lacks-files", Severity.WARNING, is_private=True)
 TRIAL_FAILED = ProblemKind("trial-restore-failed", Severity.WARNING, is_private=True)
 TRIAL_OLD = ProblemKind("trial-restore-old", Severity.WARNING)
+EXPIRY_FAILED = ProblemKind("backup-expiry-failed", Severity.WARNING, is_private=True)
 RESTORE_UNFINISHED = ProblemKind("restore-unfinished", Severity.CRITICAL, comes_first=True, is_private=True)
-ALARM_KINDS = (BACKUP_FAILED, BACKUP_OLD, BACKUP_LACKS_FILES, TRIAL_FAILED, TRIAL_OLD, RESTORE_UNFINISHED)
-SUBJECT = "backup"
-BACK_UP_NOW = orchestrate_command("backups", "now")
+ALARM_KINDS = (
+    BACKUP_FAILED,
+    BACKUP_OLD,
+    BACKUP_LACKS_FILES,
+    TRIAL_FAILED,
+    TRIAL_OLD,
+    EXPIRY_FAILED,
+    RESTORE_UNFINISHED,
+)
 PAUSED = (
     "Scheduled backups are paused until you have decided about the ransomware, so that the good ones are not pushed out"
 )
@@ -58,7 +66,7 @@ EXPLANATIONS = {
     ),
     BackupCause.FULL: (
         "the repository is full",
-        "give it more room, or delete old backups with `restic forget --prune`",
+        "give it more room, or delete old backups with `restic forget --prune`. `keep_days` in [backup] prevents this",
     ),
     BackupCause.LOGIN_REFUSED: (
         "the login to the repository has failed",
@@ -70,6 +78,10 @@ EXPLANATIONS = {
         "as root on {node}, connect with `sftp`, which prints the reason. `orchestrate explain sftp` says how",
     ),
     BackupCause.MISSING: ("{node} finds no repository there", "mount its disk, or correct `repository` in [backup]"),
+    BackupCause.BLANK_DISK: (
+        "{node} has a disk mounted there that has no backups",
+        "mount the right disk, or set this one up by adding `--new-disk` to `orchestrate backups now`",
+    ),
     BackupCause.DAMAGED: (
         "the repository is damaged",
         "run `restic check --read-data` on it and follow its advice, or write a new `repository` into [backup]",
@@ -88,35 +100,53 @@ ACTIVITIES = {
     Stage.SAMPLE: "tries a restore",
     Stage.COMPARE: "tries a restore",
     Stage.CHECK: "checks the repository",
+    Stage.EXPIRE: "deletes old backups",
     Stage.RESTORE: "restores the files",
 }
 
 
-def explain_failure(kind: ProblemKind, work: str, failure: Failure, then: tuple[str, ...]) -> Problem:
+def back_up_now(place: str) -> tuple[str, ...]:
+    """The command that makes a backup to that place."""
+    return orchestrate_command("backups", "now", *place_option(place))
+
+
+def explain_cause(cause: BackupCause, node: str, place: str) -> tuple[str, ...]:
+    """Return what follows "because", and what a person has to do."""
+    now, heading = " ".join(back_up_now(place)), f"[{section_of_place(place)}]"
+    texts = (words.format(node=node).replace("[backup]", heading) for words in EXPLANATIONS[cause])
+    return tuple(one.replace("orchestrate backups now", now) for one in texts)
+
+
+def explain_failure(kind: ProblemKind, work: str, failure: Failure, then: tuple[str, ...], place: str = "") -> Problem:
     """Turn a failure into a problem with its cause and advice. `work`: what has failed, as the subject of a sentence.
     `then`: the command that repeats the work."""
     cause, seen = diagnose(failure)
-    because, task = (words.format(node=failure.node) for words in EXPLANATIONS[cause])
+    because, task = explain_cause(cause, failure.node, place)
     advice = Advice(command=then, first=ManualTask(ManualTaskKind.REPAIR_NODE, task, failure.node))
-    return Problem(kind, SUBJECT, f"{work} has failed, because {because}", seen, advice, cause=cause.value)
+    return Problem(
+        kind, section_of_place(place), f"{work} has failed, because {because}", seen, advice, cause=cause.value
+    )
 
 
 def describe_job(job: JobOnNode) -> str:
     """Describe a job's progress, such as "nas02 backs up: 40 % of 2.0 TiB, 3 h left"."""
     share = f": {min(100 * job.done // job.total, 99)} % of {format_size(job.total / 1024)}" if job.total else ""
     left = f", {format_time_left(job.seconds_left)} left" if job.seconds_left else ""
-    return f"{job.node} {ACTIVITIES.get(job.stage, 'opens the repository')}{share}{left}"
+    place = f" ({job.place})" if job.place else ""
+    return f"{job.node} {ACTIVITIES.get(job.stage, 'opens the repository')}{place}{share}{left}"
 
 
-def left_out_problem(backup: GoodBackup) -> Problem:
+def left_out_problem(backup: GoodBackup, place: str = "") -> Problem:
     """Return the problem for a backup that lacks files. Only its evidence has their names."""
     things = "1 file or folder" if backup.left_out == 1 else f"{backup.left_out} files or folders"
     named = [f"{one.path}: {one.why or 'restic names no cause'}" for one in backup.examples]
     seen = "; ".join(one if one.isprintable() else ascii(one) for one in named)
     task = next((TASK_BY_REASON[one.why] for one in backup.examples[:1] if one.why in TASK_BY_REASON), "")
     words = task.format(node=backup.node) or "correct what the quoted message names"
-    advice = Advice(command=BACK_UP_NOW, first=ManualTask(ManualTaskKind.REPAIR_NODE, words, backup.node))
-    return Problem(BACKUP_LACKS_FILES, SUBJECT, f"the last backup has everything but {things}", seen, advice)
+    advice = Advice(command=back_up_now(place), first=ManualTask(ManualTaskKind.REPAIR_NODE, words, backup.node))
+    return Problem(
+        BACKUP_LACKS_FILES, section_of_place(place), f"the last backup has everything but {things}", seen, advice
+    )
 
 
 def backup_problems(
@@ -127,35 +157,38 @@ def backup_problems(
     *,
     is_watched: bool,
     is_paused: bool = False,
+    place: str = "",
 ) -> Iterator[Problem]:
     """Yield the problems with backups, trial restores and an unfinished restore. `job`: one that runs, or else a
     restore that has failed. `is_watched`: a supervisor starts the backups. `is_paused`: it does not, because of ransomware."""
+    subject, again = section_of_place(place), back_up_now(place)
     if job is not None and job.restores:
-        yield restore_problem(job)
+        yield from () if place else (restore_problem(job),)
         return
     if record.backup_failure is not None:
-        yield explain_failure(BACKUP_FAILED, "the last backup", record.backup_failure, BACK_UP_NOW)
+        yield explain_failure(BACKUP_FAILED, "the last backup", record.backup_failure, again, place)
     if record.backup is not None and record.backup.left_out:
-        yield left_out_problem(record.backup)
+        yield left_out_problem(record.backup, place)
     if record.trial_failure is not None:
-        yield explain_failure(TRIAL_FAILED, "the trial restore from the backup", record.trial_failure, BACK_UP_NOW)
+        yield explain_failure(TRIAL_FAILED, "the trial restore from the backup", record.trial_failure, again, place)
+    if record.expiry_failure is not None and schedule.expires:
+        yield explain_failure(EXPIRY_FAILED, "the deletion of old backups", record.expiry_failure, again, place)
     if schedule.is_overdue(record, now) or not (is_watched or record.backup or record.backup_failure or job):
         age = format_time_left(abs(now - record.backup.at)) if record.backup else ""
         what = f"the last backup is {age} old" if age else "the files have no backup yet"
-        yield Problem(
-            BACKUP_OLD, SUBJECT, what, *((PAUSED, DECIDE) if is_paused and not job else _why_overdue(record, job))
-        )
+        why = (PAUSED, DECIDE) if is_paused and not job else _why_overdue(record, job, again)
+        yield Problem(BACKUP_OLD, subject, what, *why)
     elif schedule.is_trial_overdue(record, now) and record.trial_failure is None:
         what = f"a restore from the backup is not tried as often as trial_days = {schedule.trial_days:g} asks"
-        advice = Advice("to try one now", (*BACK_UP_NOW, "--trial"))
-        yield Problem(TRIAL_OLD, SUBJECT, what, describe_job(job) if job else "each trial was interrupted", advice)
+        advice = Advice("to try one now", (*again, "--trial"))
+        yield Problem(TRIAL_OLD, subject, what, describe_job(job) if job else "each trial was interrupted", advice)
 
 
-def _why_overdue(record: BackupRecord, job: JobOnNode | None) -> tuple[str, Advice]:
+def _why_overdue(record: BackupRecord, job: JobOnNode | None, again: tuple[str, ...]) -> tuple[str, Advice]:
     if job is not None:
-        return describe_job(job), Advice("to follow it", BACK_UP_NOW)
+        return describe_job(job), Advice("to follow it", again)
     idle = "none was started, or each was interrupted. A supervisor starts them while files are served, but not in maintenance"
-    return "the last attempt has failed" if record.backup_failure else idle, Advice("to back up now", BACK_UP_NOW)
+    return "the last attempt has failed" if record.backup_failure else idle, Advice("to back up now", again)
 
 
 def restore_problem(job: JobOnNode) -> Problem:
@@ -163,4 +196,6 @@ def restore_problem(job: JobOnNode) -> Problem:
     if job.failure is not None:
         return explain_failure(RESTORE_UNFINISHED, "the restore of the backup", job.failure, UP)
     what = "no files are served until the backup is restored"
-    return Problem(RESTORE_UNFINISHED, SUBJECT, what, describe_job(job), Advice("to follow it, and then serve", UP))
+    return Problem(
+        RESTORE_UNFINISHED, section_of_place(""), what, describe_job(job), Advice("to follow it, and then serve", UP)
+    )

@@ -23,6 +23,7 @@ class Stage(Enum):
     SAMPLE = "sample"
     COMPARE = "compare"
     CHECK = "check"
+    EXPIRE = "expire"
     RESTORE = "restore"
 
 
@@ -87,11 +88,20 @@ class GoodTrial:
 
 
 @frozen
+class BackupDisk:
+    """One of the disks that take turns in a folder. `id`: of its repository. `at`: of its last backup."""
+
+    id: str
+    at: float
+
+
+@frozen
 class BackupRecord:
     """What each node stores about the pair's backups and trial restores. `serial` grows with each change, so that the
     newer of two records is known without a clock. `since`: when the pair got this repository. `started`: the last
     attempt. `skipped`: when a person last stopped a backup. A failure stays until the same work succeeds.
-    `storing_on`: the node that has got the last attempt, until it has noted the result."""
+    `storing_on`: the node that has got the last attempt, until it has noted the result. `disks`: in the order of
+    their first backups."""
 
     serial: int = 0
     repository: str = ""
@@ -103,6 +113,8 @@ class BackupRecord:
     trial: GoodTrial | None = None
     trial_failure: Failure | None = None
     storing_on: str = ""
+    expiry_failure: Failure | None = None
+    disks: tuple[BackupDisk, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
         """Return the record in the JSON form that `parse_record` reads."""
@@ -126,6 +138,8 @@ def parse_record(text: str) -> BackupRecord:
             trial and GoodTrial(_seconds(trial["at"]), str(trial["node"]), int(trial["files"]), int(trial["number"])),
             found["trial_failure"] and Failure.from_json(found["trial_failure"]),
             str(found.get("storing_on", "")),
+            found.get("expiry_failure") and Failure.from_json(found["expiry_failure"]),
+            tuple(BackupDisk(str(one["id"]), _seconds(one["at"])) for one in found.get("disks", ())),
         )
     except (ValueError, KeyError, TypeError, OverflowError):
         return BackupRecord()
@@ -147,7 +161,7 @@ def newest_record(records: Iterable[BackupRecord], repository: str) -> BackupRec
 @frozen
 class JobOnNode:
     """The last backup or restore on a node since its boot. `done`, `total`: bytes of its stage. `failure`: of a
-    restore. `record`: with the result of a backup."""
+    restore. `record`: with the result of a backup. `place`: where it goes."""
 
     node: str
     runs: bool
@@ -159,6 +173,7 @@ class JobOnNode:
     seconds_left: float | None = None
     failure: Failure | None = None
     record: BackupRecord | None = None
+    place: str = ""
 
 
 def current_job(jobs: Iterable[JobOnNode], record: BackupRecord) -> JobOnNode | None:
@@ -179,6 +194,7 @@ def parse_job(node: str, text: str, *, runs: bool) -> JobOnNode | None:
         progress = int(found["done"]), int(found["total"]), found["seconds_left"]
         record = parse_record(json.dumps(found["record"])) if "record" in found else None
         restores = found["kind"] != "backup"
-        return JobOnNode(node, runs, restores, Stage(found["stage"]), found["began"], *progress, failure, record)
+        stage, place = Stage(found["stage"]), str(found.get("place", ""))
+        return JobOnNode(node, runs, restores, stage, found["began"], *progress, failure, record, place)
     except (ValueError, KeyError, TypeError):
         return None

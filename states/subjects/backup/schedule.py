@@ -21,11 +21,12 @@ MOST_PARTS = 256
 @frozen
 class BackupSchedule:
     """When backups and trial restores are due. `minutes`: of the day, at which a backup is to begin. `trial_percent`:
-    of the repository, read in each trial."""
+    of the repository, read in each trial. `expires`: old backups are deleted."""
 
     minutes: tuple[int, ...]
     trial_days: float
     trial_percent: float
+    expires: bool = False
 
     def is_due(self, record: BackupRecord, now: float, second_of_day: int) -> bool:
         """Whether a backup is to start now. The first backup is due at once, and one that was missed as soon as

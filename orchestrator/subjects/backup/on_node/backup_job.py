@@ -16,6 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from orchestrator.subjects.backup.on_node.expiry import expire_backups
 from orchestrator.subjects.backup.on_node.failure import JobError, describe_failure, shorten
 from orchestrator.subjects.backup.on_node.files import (
     DATABASES,
@@ -60,14 +61,35 @@ class Backup(NodeJob):
         self.left_out: dict[Path, str] = {}  # by their paths in the views
 
     def run(self) -> None:
-        """Wait until the views are valid, back them up, and try a restore if the request asks for one."""
+        """Wait until the views are valid, and back them up. If the request asks for it, then try a restore, and delete
+        old backups."""
         deadline = time.monotonic() + VIEW_SECONDS
         while not self._is_view_valid():
             if time.monotonic() > deadline:
                 return  # the caller has given way, so this counts as an interruption
             time.sleep(1)  # until the caller has left the views to the keeper
-        if self._attempt("backup", self._back_up) and self.request["trial"] and self.record["backup"]["files"]:
+        if not (self._attempt("backup", self._back_up) and self.record["backup"]["files"]):
+            return
+        if self.request["trial"]:
             self._attempt("trial", self._try_restore)
+        if self.request["keep_days"] and self.record["trial_failure"] is None:  # old ones may be all that can be read
+            self._attempt("expiry", self._expire)
+
+    @property
+    def _time(self) -> str:
+        return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self.request["at"]))
+
+    def _give_up_views(self) -> None:
+        if self.keeper.returncode is None:
+            self.keeper.communicate()
+            del self.restic.environment["ORCHESTRATE_BACKUP"]
+
+    def _expire(self) -> dict[str, Any]:
+        self._give_up_views()
+        self.show("expire")
+        limits = f"--limit-upload={self.request['upload_kib']}", f"--limit-download={self.request['download_kib']}"
+        expire_backups(self.restic, self._time, self.request["keep_days"], self.request["keep_months"], *limits)
+        return {}
 
     def _attempt(self, work: str, do: Callable[[], dict[str, Any]]) -> bool:
         failure = None
@@ -126,6 +148,9 @@ class Backup(NodeJob):
         tags = [f"pair={self.request['pair']}", f"files={totals['files']}"]
         tags += [f"bytes.{name}={size}" for name, size in sizes.items()]
         self.ids[""] = self._snapshot(self.settings, tags, "--force")["snapshot_id"]
+        if disk := self.restic.disk_id():
+            times = {one["id"]: one["at"] for one in self.record["disks"]} | {disk: self.request["at"]}
+            self.record["disks"] = [{"id": one, "at": at} for one, at in times.items()]
         return {"at": self.request["at"], **totals, "left_out": len(self.left_out), "examples": self._name_left_out()}
 
     def _name_left_out(self) -> list[dict[str, str]]:
@@ -145,7 +170,7 @@ class Backup(NodeJob):
                 files[f"identity/{name}"] = (source / name).read_bytes()
         tops = {name: rights_of(view) for name, view in self.views.items()}
         files["manifest.json"] = json.dumps(
-            {"format": MANIFEST_FORMAT, "first": self.request["first"], "tops": tops}
+            {"format": MANIFEST_FORMAT, "first": self.request["first"], "place": self.state["place"], "tops": tops}
         ).encode()
         for name, data in files.items():
             replace_file(self.settings / name, data)
@@ -175,7 +200,7 @@ class Backup(NodeJob):
             return folder != self.settings and len(unreadable) <= MOST_UNREADABLE
 
         self.show("backup")
-        words = [f"--tag={one}" for one in (TAG, time.strftime("time=%Y-%m-%dT%H:%M:%SZ", time.gmtime(at)), *tags)]
+        words = [f"--tag={one}" for one in (TAG, f"time={self._time}", *tags)]
         words += [f"--host={self.request['cluster']}", time.strftime("--time=%Y-%m-%d %H:%M:%S", time.localtime(at))]
         words += [f"--limit-upload={self.request['upload_kib']}", "--one-file-system", *options]
         words += ["--no-scan"] if expected_bytes else []
@@ -194,8 +219,7 @@ class Backup(NodeJob):
         except (JobError, OSError) as error:
             raise self._explained(error) from None
         finally:
-            self.keeper.communicate()
-            del self.restic.environment["ORCHESTRATE_BACKUP"]
+            self._give_up_views()
             self._check_repository(number)
         return {"at": time.time(), "files": count, "number": number + 1}
 

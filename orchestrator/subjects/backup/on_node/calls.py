@@ -6,7 +6,8 @@ import fcntl
 import json
 import os
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -34,23 +35,33 @@ from orchestrator.subjects.backup.on_node.restore_job import Restore
 
 
 def prepare_backup(request: dict[str, Any]) -> dict[str, Any]:
-    """Open the repository, check its owner, and return the pair's mark and ctdb's databases. This runs on a node that
-    serves, before any client has to wait for a snapshot.
+    """Return the pair's mark and ctdb's databases. This runs on a node that serves.
 
     The mark lies on the replicated disk. So an empty pair has another one, and cannot add the newest backup."""
-    folder, restic = server_folder(request["mount"]), Restic(request)
+    folder = server_folder(request["mount"])
     if (folder / RESTORING_FILE).exists():
         raise JobError("snapshot", "a restore has not ended. To go on with it: orchestrate up")
-    lock_file = Path(f"{request['job_folder']}.preparing")
-    lock_file.parent.mkdir(exist_ok=True)
-    with lock_file.open("a") as lock:  # two `restic init` at once leave a key that does not fit the repository
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with _one_at_a_time(request):
         if not read_word(folder / PAIR_FILE):
             replace_file(folder / PAIR_FILE, os.urandom(8).hex().encode(), 0o644)
-        restic.open(may_create=request["may_create"])
-    pair = read_word(folder / PAIR_FILE)
-    restic.require_owner(pair)
-    return {"pair": pair, "files": export_from_ctdb() if request["with_ctdb"] else {}}
+    return {"pair": read_word(folder / PAIR_FILE), "files": export_from_ctdb() if request["with_ctdb"] else {}}
+
+
+def open_for_backup(request: dict[str, Any]) -> None:
+    """Open or create the repository, and check its owner, before any client has to wait for a snapshot."""
+    restic = Restic(request)
+    with _one_at_a_time(request):  # two `restic init` at once leave a key that does not fit the repository
+        restic.open(may_create=request["may_create"], is_new_disk=request["is_new_disk"])
+    restic.require_owner(request["pair"])
+
+
+@contextmanager
+def _one_at_a_time(request: dict[str, Any]) -> Iterator[None]:
+    lock_file = Path(f"{request['job_folder']}.preparing")
+    lock_file.parent.mkdir(exist_ok=True)
+    with lock_file.open("a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
 
 
 def export_from_ctdb() -> dict[str, str]:
@@ -85,7 +96,7 @@ def read_settings(request: dict[str, Any]) -> dict[str, Any]:
         manifest = fetch_settings(Restic(request), request["backup"], folder)
         paths = (one for one in (folder / "config").rglob("*") if one.is_file() and not one.is_symlink())
         files = {str(one.relative_to(folder / "config")): pack(one.read_bytes()) for one in paths}
-    return {"first": manifest["first"], "files": files}
+    return {"first": manifest["first"], "place": manifest.get("place", ""), "files": files}
 
 
 def inspect_mount(request: dict[str, Any]) -> dict[str, Any]:
@@ -107,6 +118,7 @@ CALLS: tuple[Callable[[dict[str, Any]], Any], ...] = (
     stop_job,
     keep_record,
     prepare_backup,
+    open_for_backup,
     try_repository,
     list_backups,
     read_settings,

@@ -33,6 +33,7 @@ class NodeJob(ABC):
         self.folder = Path(request["job_folder"])
         self.settings = self.folder / "settings"
         self.state: dict[str, Any] = {"kind": request["kind"], "began": time.time(), "stage": "", "failure": None}
+        self.state["place"] = request.get("place", "")
         self.readings: deque[tuple[float, int]] = deque()
 
     def show(self, stage: str, done: int = 0, total: int = 0) -> None:
@@ -146,13 +147,15 @@ def stored_record(request: dict[str, Any]) -> dict[str, int]:
 
 
 def keep_record(request: dict[str, Any]) -> None:
-    """Store the request's record on this node. The times of the last successes also go into the folder that every look
-    reads."""
+    """Store the request's record on this node. The times of the last successes of [backup] also go into the folder
+    that every look reads."""
     record, path = request["record"], Path(request["record_file"])
     found = stored_record(request).get("format", FORMAT)
     if found > FORMAT:
         raise JobError("start", f"{path} has format {found}, and this release knows format {FORMAT}")
     replace_file(path, f"{json.dumps(record)}\n".encode())
+    if request.get("place"):
+        return
     for work, name in (("backup", "backup"), ("trial", "trial-restore")):
         if record[work]:
             replace_file(Path(request["last_folder"], name), f"{record[work]['at']:.0f}\n".encode(), 0o644)

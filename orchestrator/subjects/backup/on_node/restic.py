@@ -6,6 +6,7 @@ that last one makes it count, because an append-only repository cannot take back
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import re
@@ -30,7 +31,7 @@ MEMINFO = Path("/proc/meminfo")
 DEFAULT_ENVIRONMENT = {"PATH": PATH, "HOME": "/root", "RESTIC_PROGRESS_FPS": "0.5", "TMPDIR": "/var/tmp"}  # noqa: S108
 """restic builds its packs in TMPDIR, as files without a name. Debian 13 has /tmp in memory."""
 OPEN_SECONDS, OPEN_RETRIES, END_SECONDS = 90, 3, 15
-NOT_FOUND, SOME_FILES_UNREAD = 127, 3
+NOT_FOUND, SOME_FILES_UNREAD, BLANK_DISK = 127, 3, 1004
 TOO_LONG = "file name too long"
 MOST_TOLERATED = 10_000
 """Further errors are not remembered by name."""
@@ -109,17 +110,28 @@ class Restic:
             raise JobError(stage, f"{said.text}\n{killed}".strip() if code < 0 else said.text, code)
         return said
 
-    def open(self, *, may_create: bool = False) -> None:
+    def open(self, *, may_create: bool = False, is_new_disk: bool = False) -> None:
         """Check that the repository can be used, and fail soon if it cannot. With `may_create`, a missing repository is
-        created."""
+        created. `is_new_disk`: the owner has said that it may be created on the disk that is mounted now."""
         try:
             self.run("open", "--no-lock", "cat", "config", limit=OPEN_SECONDS)
         except JobError as error:
             place = self.environment["RESTIC_REPOSITORY"]
-            lacks_folder = place.startswith("/") and not is_on_mounted_disk(Path(place))
-            if not may_create or lacks_folder or not re.search(self.request["signs"]["missing"], error.said, re.I):
+            if not re.search(self.request["signs"]["missing"], error.said, re.I):
                 raise
+            if not place.startswith("/"):
+                if not may_create:
+                    raise
+            elif not has_mounted_disk(Path(place)):
+                raise
+            elif not (is_new_disk or (may_create and is_on_mounted_disk(Path(place)))):
+                raise JobError("open", f"{place} has no repository", BLANK_DISK) from error
             self.run("open", "init", limit=OPEN_SECONDS)
+
+    def disk_id(self) -> str:
+        """Tells the disks apart that take turns in the repository's folder; "" if the repository is no folder."""
+        place = self.environment["RESTIC_REPOSITORY"]
+        return hashlib.sha256(Path(place, "config").read_bytes()).hexdigest()[:16] if place.startswith("/") else ""
 
     def snapshots(self) -> list[dict[str, str]]:
         """Return the snapshots that this program has made, oldest first. Each is a dict of its tags, with `id` and
@@ -233,7 +245,13 @@ def ask_ssh(environment: dict[str, str]) -> str:
 def is_on_mounted_disk(folder: Path) -> bool:
     """Whether the folder exists on another file system than the root. A mount point without its disk is a folder too,
     but the other node cannot reach that folder."""
-    return folder.is_dir() and folder.stat().st_dev != Path("/").stat().st_dev
+    inside = f"{folder}/."  # the folder of an automount is there without its disk
+    return os.path.isdir(inside) and os.stat(inside).st_dev != Path("/").stat().st_dev  # noqa: PTH112, PTH116 - Path drops the dot
+
+
+def has_mounted_disk(folder: Path) -> bool:
+    """Like `is_on_mounted_disk`, but a blank disk may still lack the folder."""
+    return is_on_mounted_disk(folder) or (os.path.ismount(folder.parent) and is_on_mounted_disk(folder.parent))
 
 
 def end_politely(process: subprocess.Popen[str]) -> None:
