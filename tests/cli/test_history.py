@@ -19,7 +19,6 @@ from orchestrator.cli import common
 from orchestrator.cli.history import history
 from orchestrator.cli.journal import journal
 from orchestrator.cli.moments import parse_moment
-from orchestrator.run import journal as journal_places
 from orchestrator.run.history import (
     FULL_BYTES,
     NodeHistoryError,
@@ -27,7 +26,7 @@ from orchestrator.run.history import (
     append_history_on_node,
     read_history_on_node,
 )
-from orchestrator.run.journal import Journal
+from orchestrator.run.journal import STATE, Journal, node_supervisor_journal
 from orchestrator.transport import CommandExited, CommandNotSent, TransportFailure
 from states.history.records import Deed, DeedKind
 from tests.states.incidents_support import ALONE, LOST, MOVED, STOPPED, WELL, watch
@@ -36,7 +35,6 @@ from tests.support.stack_cluster import ONE, OTHER, loaded
 NOW = 1_800_000_000.0  # 2027-01-15 08:00 UTC
 NIGHT = NOW - 5 * 3600
 EVIL = "</style></h3><img src=x onerror=alert(1)>\"'&\x1b[2J[red]"
-STATE = str(journal_places.STATE)
 
 
 @define
@@ -52,7 +50,7 @@ class ShellNodes:
         return self._run_here(command)
 
     def _run_here(self, command):
-        argv = [word.replace(STATE, str(self.folder / command.host)) for word in command.argv]
+        argv = [word.replace(str(STATE), str(self.folder / command.host)) for word in command.argv]
         ran = subprocess.run(argv, input=command.stdin or b"", capture_output=True)
         return CommandExited(ran.returncode, ran.stdout, ran.stderr)
 
@@ -82,7 +80,7 @@ class Desk:
 def desk(tmp_path, monkeypatch):
     config, nodes = loaded(tmp_path), ShellNodes(tmp_path / "nodes")
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "home"))
-    monkeypatch.setattr(journal_places, "STATE", tmp_path / "state")
+    monkeypatch.setattr("orchestrator.cli.journal.STATE", tmp_path / "state")
     monkeypatch.setattr(common, "make_transport", lambda _: nodes)
     for module in ("cli.history", "cli.moments"):
         monkeypatch.setattr(f"orchestrator.{module}.wall_clock", lambda: NOW)
@@ -96,7 +94,7 @@ def desk(tmp_path, monkeypatch):
 
 def test_one_incident_is_put_together_from_a_service_a_user_and_both_nodes(desk):
     append_history(desk.service, watch("admin1", NIGHT + 100, (NIGHT - 999, WELL), (NIGHT, LOST), ended=True))
-    there = journal_places.node_supervisor_journal(desk.config.cluster.name, desk.nodes.folder / OTHER)
+    there = node_supervisor_journal(desk.config.cluster.name, desk.nodes.folder / OTHER)
     there.parent.mkdir(parents=True)
     append_history(there, watch("b", NIGHT + 300, (NIGHT + 101, LOST), (NIGHT + 210, ALONE), ended=True))
     desk.put_on_node(ONE, watch("a", NOW, (NIGHT + 301, MOVED)))
