@@ -41,9 +41,9 @@ def test_up_serves_the_same_folders_with_the_same_daemons(tmp_path, sections, ad
         pytest.skip(f"this checkout lacks the commit {RELEASE}")
     with booted(tmp_path / "lab", LabSpec(flavour="full", memory=600)) as lab:
         pair = Cluster(lab, tmp_path)
+        new, pair.program = pair.program, program_of_commit(RELEASE, tmp_path / "release")
         pair.at = pair.config()
         pair.at.write_text(pair.at.read_text().partition("[filesystem.")[0] + sections)
-        new, pair.program = pair.program, program_of_commit(RELEASE, tmp_path / "release")
         pair.up(timeout=600)
         served, fencing = pair.both(SERVED), in_kernels(pair, "fencing")
         assert in_kernels(pair, "shared-secret") == [[], []]
