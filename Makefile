@@ -84,8 +84,8 @@ export ORCHESTRATE_KERNEL := $(or $(abspath $(wildcard $(KERNEL))),$(KERNEL))
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' Makefile | expand -t 18
 
-demo: $(INSTALLED) ## two real kernels (kept in ./lab), and a client that writes through a power cut; SERVICE=1: a move; GFS2=1: both serve
-	$(PY) -m orchestrator demo $(if $(GFS2),,$(if $(SERVICE),--service,--power-cut))
+demo: $(INSTALLED) ## two real kernels (kept in ./lab) that both serve, and a client that writes through a power cut; where one serves, SERVICE=1: a move; POWER_CUT=1
+	$(PY) -m orchestrator demo $(if $(SERVICE),--service,$(if $(POWER_CUT),--power-cut,--both-serve))
 
 LINT = $(PY) -m ruff check . && $(PY) -m ruff format --check -q . && $(PY) -m mypy
 CHECK = $(LINT) && $(PYTEST) -q tests/project/test_architecture.py tests/project/test_rooms.py tests/project/test_shell_scripts.py

@@ -69,6 +69,7 @@ class LabUnavailableError(OrchestrateError):
     "--service", is_flag=True, help="Show a pair that looks after itself, and move its service while a client writes."
 )
 @click.option("--power-cut", is_flag=True, help="As --service, but cut the power of the node that serves. Needs a lab.")
+@click.option("--both-serve", is_flag=True, help="At the end, cut the power of one of the two nodes that serve.")
 @click.option(
     "--simulated/--lab",
     default=None,
@@ -76,7 +77,13 @@ class LabUnavailableError(OrchestrateError):
 )
 @click.pass_context
 def demo(
-    ctx: click.Context, folder: Path, keep: bool | None, service: bool, power_cut: bool, simulated: bool | None
+    ctx: click.Context,
+    folder: Path,
+    keep: bool | None,
+    service: bool,
+    power_cut: bool,
+    both_serve: bool,
+    simulated: bool | None,
 ) -> int:
     """Show `up` on two test nodes on this machine.
 
@@ -85,9 +92,12 @@ def demo(
 
     With --simulated, or if no lab can run here, it shows DRBD alone on simulated nodes. That needs no root and takes
     about half a minute."""
-    if power_cut and simulated:
-        raise click.UsageError("--power-cut needs a lab, because simulated nodes have no clients")
-    service = service or power_cut
+    if (power_cut or both_serve) and simulated:
+        option = "--power-cut" if power_cut else "--both-serve"
+        raise click.UsageError(f"{option} needs a lab, because simulated nodes have no clients")
+    if service and both_serve:
+        raise click.UsageError("--service shows a pair in which one node serves, so leave --both-serve out")
+    service, power_cut = not both_serve and (service or power_cut), power_cut or both_serve
     ctx.meta[ALWAYS_STAGES] = True
     if not simulated:
         why = _run_demo_in_lab(
@@ -130,6 +140,8 @@ def _run_demo_in_lab(
             else:
                 _run_plan_up_status(ctx, lab.config_path)
                 _check_smb_round_trip(lab)
+                if power_cut:
+                    _cut_power_where_both_serve(lab)
         except OrchestrateError:
             if keep:
                 _print_demo_message(
@@ -272,6 +284,17 @@ def _disturb_service_while_writing(ctx: click.Context, lab: Lab, *, power_cut: b
     )
 
 
+def _cut_power_where_both_serve(lab: Lab) -> None:
+    """Raises StepFailedError if the client is not served afterwards, or a file is lost."""
+    from fixtures.lab.smb_power_cut import PowerCutError, save_through_power_cut
+
+    config = load(lab.config_path)
+    try:
+        save_through_power_cut(lab, next(iter(config.share), ""), config.samba_addresses, _print_demo_message)
+    except PowerCutError as error:
+        raise StepFailedError(str(error)) from error
+
+
 def _check_smb_round_trip(lab: Lab) -> None:
     """Write a file on one node and read it on the other. Raises StepFailedError if that fails or the file has
     changed."""
@@ -309,6 +332,14 @@ def _print_commands_to_try(lab: Lab, folder: Path, *, service: bool) -> None:
         ),
         (f"{_lab_command_prefix(folder)} down", "delete the nodes and their disks"),
     )
+    if not lab.is_on(second):
+        steps = (
+            (f"{config} status", "what is served, and what to do"),
+            (f"{_lab_command_prefix(folder)} power-on {second}", "it boots"),
+            (f"{config} up", "it catches up, and serves again"),
+            *steps[1:3],
+            steps[-1],
+        )
     if service:
         by_itself = load(lab.config_path.with_name(WITH_SERVICE)).supervise.on_nodes
         steps = (
