@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import subprocess
 from contextlib import redirect_stdout
 from functools import partial
@@ -24,7 +23,7 @@ from orchestrator.subjects.backup.on_node.job import unit_settings
 from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.backup.sheet import SheetTrial
 from orchestrator.transport import CommandExited
-from states.subjects.backup.record import BackupRecord, GoodBackup, GoodTrial, JobOnNode, Stage
+from states.subjects.backup.record import BackupRecord, GoodBackup, GoodTrial, JobOnNode, Stage, parse_record
 
 CONFIG = evolve(stack_config(), backup=BackupSection("/media/usb", "a-password"))
 
@@ -39,7 +38,7 @@ def test_a_call_needs_only_a_bare_python(tmp_path):
     nodes, record = BackupNodes(SimpleNamespace(run=run), BackupSection()), BackupRecord(7).to_json()
     places = {"record_file": str(tmp_path / "record"), "last_folder": str(tmp_path)}
     anyio.run(lambda: nodes.call("n1", "the record", "keep_record", record=record, **places))
-    assert json.loads((tmp_path / "record").read_text()) == record
+    assert parse_record((tmp_path / "record").read_text()) == BackupRecord(7)
 
 
 def test_a_stop_is_recorded_before_the_job_ends(monkeypatch):

@@ -27,7 +27,7 @@ def recorded_backup(tmp_path, **more):
         "with_ctdb": False,
         "trial": False,
         "keep_days": 0,
-        "environment": {},
+        "environment": {"RESTIC_REPOSITORY": "s3:host/bucket"},
         "files": {},
         "secrets": ["a-secret"],
         "views": {"files": str(tmp_path)},
