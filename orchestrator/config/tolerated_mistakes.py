@@ -10,7 +10,6 @@ from ipaddress import IPv4Interface
 
 from orchestrator.config.sections import Config
 from orchestrator.subjects.fencing.section import unsafe_agent_problems
-from states.subjects.backup.place import section_of_place
 
 SAMPLE_BACKUP_PASSWORD = "a-long-random-password"  # noqa: S105 - it is refused
 VARIABLE = re.compile(r"\$\{[A-Za-z_][A-Za-z0-9_]*(?::?-[^}]*)?\}|\A\$[A-Z_][A-Z0-9]*_[A-Z0-9_]+\Z")
@@ -68,8 +67,10 @@ def _secret_keys_and_values(config: Config) -> Iterator[tuple[str, str]]:
             at = f"node.{name}.fence.device.{label}" if label else f"node.{name}.fence"
             yield from ((f"{at}.options.{key}", value) for key, value in device.options.items())
     yield from ((f"resource.{name}.shared_secret", section.shared_secret) for name, section in config.resource.items())
-    for place, backup in config.backup_places.items():
-        at = section_of_place(place)
+    for at, backup in (
+        ("backup", config.backup),
+        *((f"backup_to.{name}", one) for name, one in config.backup_to.items()),
+    ):
         yield from ((f"{at}.repository", backup.repository), (f"{at}.password", backup.password))
         yield from ((f"{at}.environment.{name}", value) for name, value in backup.environment.items())
     alerts = config.supervise.alerts
