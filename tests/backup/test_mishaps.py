@@ -89,11 +89,11 @@ def test_an_unreadable_lock_a_full_root_disk_and_a_lost_node_are_named(office):
     office.vault.run("rm /root/store/nas/locks/*", check=True)
 
     fill = "for f; do mount -t tmpfs -o size=4k full $f && head -c 4096 /dev/zero >$f/full; done"
-    office.second.run(fill, "/var/lib/orchestrate", "/var/cache/orchestrate", "/tmp", check=True)
+    office.second.run(fill, "/var/lib/orchestrate", "/var/cache/orchestrate", "/var/tmp", check=True)
     office.first.run("head -c 2000000 /dev/urandom >/mnt/all/more", check=True)
     assert f"the root disk of {office.second.name} is full" in office.command("backups", "now", code=4)[1]
     assert office.alarms() == [("backup-failed", "node-full")]
-    office.second.run("umount /var/lib/orchestrate /var/cache/orchestrate /tmp", check=True)
+    office.second.run("umount /var/lib/orchestrate /var/cache/orchestrate /var/tmp", check=True)
 
     async def cut_power(*given):
         office.second.power_off()
