@@ -22,13 +22,14 @@ def test_disks_take_turns_on_one_node(tmp_path, layout):
     (reload,) = re.findall(r"`(systemctl [^`]*)`", PAGE)
     with office(tmp_path, layout) as (pair, _):
         pair.at.write_text(pair.at.read_text() + SECTION)
+        pair.sh(N2, "modprobe autofs4 && systemctl daemon-reexec")  # a stock server has done that at its boot
         pair.sh(N2, f"echo '{fstab}' >>/etc/fstab && {reload}")
-        assert "mount its disk" in pair.run("backups", "now").err
+        assert "mount its disk" in day.type_here(pair, "orchestrate backups now").err
         for disk in ("/dev/ubdc", "/dev/ubdd"):
             pair.sh(N2, f"mkfs.ext4 -q -L backup {disk} && udevadm trigger --settle {disk}")
-            assert "--new-disk" in pair.run("backups", "now").err
+            assert "--new-disk" in day.type_here(pair, "orchestrate backups now").err
             said = typed(pair, "orchestrate backups now --new-disk")
-            assert MAY_UNPLUG not in pair.run("status").out
-            assert wait_until(lambda: MAY_UNPLUG in pair.run("status").out, 180, 10)
+            assert MAY_UNPLUG not in day.type_here(pair, "orchestrate status").out
+            assert wait_until(lambda: MAY_UNPLUG in day.type_here(pair, "orchestrate status").out, 180, 10)
             pair.sh(N2, f"e2label {disk} away && udevadm trigger --settle {disk}")
         assert "Disk 2 has its last backup" in said
