@@ -87,7 +87,7 @@ def test_a_cache_keeps_what_was_confirmed_at_a_power_cut(served):
 def test_a_node_that_has_lost_a_disk_is_copied_again(served, number):
     pair, writer = served
     pair.lab.power_off(N2)
-    until(lambda: "Outdated" in pair.proc(N1), "the other node has fenced it", 1)
+    until(lambda: "Outdated" in pair.sh(N1, "cat /proc/drbd"), "the other node has fenced it", 1)
     image = next((pair.folder / "lab").glob(f"**/{N2}/disk{number}.img"))
     with image.open("r+b") as file:
         file.truncate(0)
