@@ -124,10 +124,11 @@ def _follow(argv: list[str], environment: dict[str, str], listed: IO[bytes]) -> 
         rsync = stack.enter_context(subprocess.Popen(argv, env=environment, **streams))
         stack.callback(rsync.terminate)
         for line in _lines(rsync):
-            if item := ITEM.fullmatch(line):
+            item, progress = ITEM.fullmatch(line), PERCENT.match(line)
+            if item:
                 listed.write(b"%s|%s\n" % (item[2], item[3]))
                 counts.update(found=1, copied=item[1].startswith(b">f"))
-            elif progress := PERCENT.match(line):
+            elif progress:
                 percent = int(progress[1])
             counts["newer_here"] += line.endswith(b" is newer") and not item
             if time.monotonic() - told_at > PROGRESS_SECONDS:

@@ -148,8 +148,10 @@ class Backup(NodeJob):
         tags = [f"pair={self.request['pair']}", f"files={totals['files']}"]
         tags += [f"bytes.{name}={size}" for name, size in sizes.items()]
         self.ids[""] = self._snapshot(self.settings, tags, "--force")["snapshot_id"]
-        if disk := self.restic.disk_id():
-            times = {one["id"]: one["at"] for one in self.record["disks"]} | {disk: self.request["at"]}
+        disk = self.restic.disk_id()
+        if disk:
+            times = {one["id"]: one["at"] for one in self.record["disks"]}
+            times[disk] = self.request["at"]
             self.record["disks"] = [{"id": one, "at": at} for one, at in times.items()]
         return {"at": self.request["at"], **totals, "left_out": len(self.left_out), "examples": self._name_left_out()}
 
