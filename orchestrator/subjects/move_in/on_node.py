@@ -110,7 +110,7 @@ def _command(source: str, user: str, scratch: Path, environment: dict[str, str])
         asker.parent.mkdir(exist_ok=True)
         asker.write_text("#!/bin/sh\nprintf '%s\\n' \"$PASSWD\"\n")
         asker.chmod(0o700)
-        environment |= {"SSH_ASKPASS": str(asker), "SSH_ASKPASS_REQUIRE": "force"}
+        environment.update(SSH_ASKPASS=str(asker), SSH_ASKPASS_REQUIRE="force")
         ssh = SSH
     return [*RSYNC, *WITH_RIGHTS, f"--rsh={ssh}", "--", f"{source.rstrip('/')}/", "."]
 
