@@ -40,10 +40,11 @@ def test_init_up_and_user_add_make_a_share_that_outlasts_a_power_cut(tmp_path, m
         assert_few_flushes(pair, per_small_file=22, per_mib=12)
         add_bob(pair)
         office_work(pair, N1, "documents", DOCUMENTS, "240")
-        pair.lab.run(CLIENT, "dd if=/dev/urandom of=/mnt/scratch bs=4M count=10 && rm /mnt/scratch", check=True)
+        scratch = "dd if=/dev/urandom of=/mnt/scratch bs=4M count=10 conv=fsync && truncate -s 0 /mnt/scratch"
+        pair.lab.run(CLIENT, scratch, check=True)  # the recycle bin would keep a deleted file
         before = mapped_mib(pair)
         assert attack_and_restore(pair, "replace") <= 200
-        assert mapped_mib(pair) < before - 20, "no version keeps the deleted file"
+        assert mapped_mib(pair) < before - 20, "no version keeps the emptied file"
         assert_open_file_is_named_and_not_restored(pair)
         writer = Writer(pair, "/mnt")
         writer.start()
