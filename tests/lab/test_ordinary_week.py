@@ -126,12 +126,11 @@ def test_an_open_file_is_not_restored_and_a_vanished_client_loses_its_lock(pair)
     assert seconds < 180
 
 
-def test_a_deleted_file_leaves_nothing_in_the_next_version(pair):
+def test_an_emptied_file_leaves_nothing_in_the_next_version(pair):
     take(pair)
     before = mapped_mib(pair)
-    pair.lab.run(
-        CLIENT, "dd if=/dev/urandom of=/mnt/scratch bs=4M count=25 && rm /mnt/scratch", check=True, timeout=900
-    )
+    scratch = "dd if=/dev/urandom of=/mnt/scratch bs=4M count=25 conv=fsync && truncate -s 0 /mnt/scratch"
+    pair.lab.run(CLIENT, scratch, check=True, timeout=900)  # the recycle bin would keep a deleted file
     take(pair)
     print(f"of 100 MiB, the version keeps {(kept := mapped_mib(pair) - before)} MiB")
     assert kept < 25
