@@ -77,7 +77,7 @@ def copy(source: str, user: str, password_file: str, mount: str, names: list[str
         scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/run")))
         argv = _command(source, user, scratch, environment)
         earlier = listed.stat().st_size if listed.exists() else 0
-        file = stack.enter_context(open(os.open(listed, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600), "ab+"))  # noqa: PTH123
+        file = stack.enter_context(open(os.open(listed, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600), "ab+"))  # noqa: PTH123 - Path.open takes no mode for a new file
         counts, code, errors = _follow(argv, environment, file)
         if code == 0:
             counts["deleted"] = _delete_what_is_gone(file, earlier, listed)
@@ -151,7 +151,7 @@ def _delete_what_is_gone(file: IO[bytes], earlier: int, listed: Path) -> int:
     fresh = listed.with_name(f"{listed.name}.new")
     file.seek(earlier)
     present = set()
-    with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as kept:  # noqa: PTH123
+    with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as kept:  # noqa: PTH123 - Path.open takes no mode for a new file
         for line in file:
             present.add(hash(line.partition(b"|")[2]))
             kept.write(line)
