@@ -49,7 +49,7 @@ def probes_for_node(config: Config, node: str) -> tuple[PeriodicProbe, ...]:
         one.on_no_quorum or one.fencing != "dont-care" or one.as_found
         for one in map(config.wanted_resource_state, config.resource)
     ):
-        every = 30 if runs_ctdb(config, node) else 2  # ctdb starts processes all the time
+        every = 30 if runs_ctdb(config, node) else 10  # ctdb starts processes all the time
         found.append(PeriodicProbe("guards", GUARDS_SCRIPT, "any_process", every))
     return tuple(found)
 

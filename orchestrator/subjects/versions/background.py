@@ -7,11 +7,12 @@ import threading
 import time
 from collections.abc import Callable
 
-from attrs import define
+from attrs import Factory, define
 
 from orchestrator.subjects.versions.answers import NodeError
 
-_STARTING = threading.Lock()
+IDLE_SECONDS = 60.0
+"""A thread waits so long for more work. A new one looks like a new process, and so wakes the supervisors' probes."""
 
 
 def log(text: str) -> None:
@@ -25,13 +26,15 @@ class BackgroundWork:
 
     retry_seconds: float
     failure: str = ""
-    _thread: threading.Thread | None = None
     rests_until: float = 0.0
+    _work: Callable[[], None] | None = None
+    _has_thread: bool = False
+    _changed: threading.Condition = Factory(threading.Condition)
 
     @property
     def is_running(self) -> bool:
-        """Whether its thread is alive."""
-        return self._thread is not None and self._thread.is_alive()
+        """Whether it was started, and has not ended."""
+        return self._work is not None
 
     @property
     def is_free(self) -> bool:
@@ -39,18 +42,32 @@ class BackgroundWork:
         return not self.is_running and time.monotonic() >= self.rests_until
 
     def start(self, work: Callable[[], None]) -> None:
-        """Run `work` in a new thread. Does nothing unless the job is free."""
-        with _STARTING:
-            if self.is_free:
-                self._thread = threading.Thread(target=self._run, args=(work,), daemon=True)
-                self._thread.start()
+        """Run `work` in the thread. Does nothing unless the job is free."""
+        with self._changed:
+            if not self.is_free:
+                return
+            if not self._has_thread:
+                threading.Thread(target=self._serve, daemon=True).start()
+                self._has_thread = True
+            self._work = work
+            self._changed.notify_all()
 
     def wait(self, seconds: float) -> None:
         """Return when the job does not run, or after so long."""
-        with _STARTING:
-            thread = self._thread
-        if thread is not None:
-            thread.join(seconds)
+        with self._changed:
+            self._changed.wait_for(lambda: not self.is_running, seconds)
+
+    def _serve(self) -> None:
+        while work := self._next_work():
+            self._run(work)
+            with self._changed:
+                self._work = None
+                self._changed.notify_all()
+
+    def _next_work(self) -> Callable[[], None] | None:
+        with self._changed:
+            self._has_thread = self._changed.wait_for(lambda: self.is_running, IDLE_SECONDS)
+            return self._work
 
     def _run(self, work: Callable[[], None]) -> None:
         try:
