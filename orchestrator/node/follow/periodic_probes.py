@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.subjects.ctdb.files import runs_ctdb, smbd_watch_script
+from orchestrator.subjects.ctdb.files import smbd_watch_script
 from orchestrator.subjects.service.parse import HUNG_SECONDS
 from orchestrator.subjects.service.steps import NONE
 from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
@@ -49,8 +49,7 @@ def probes_for_node(config: Config, node: str) -> tuple[PeriodicProbe, ...]:
         one.on_no_quorum or one.fencing != "dont-care" or one.as_found
         for one in map(config.wanted_resource_state, config.resource)
     ):
-        every = 30 if runs_ctdb(config, node) else 10  # ctdb starts processes all the time
-        found.append(PeriodicProbe("guards", GUARDS_SCRIPT, "any_process", every))
+        found.append(PeriodicProbe("guards", GUARDS_SCRIPT, "any_process", 30))
     return tuple(found)
 
 
