@@ -70,6 +70,7 @@ def test_the_pair_grows_onto_one_more_disk(served):
 
 def test_a_cache_keeps_what_was_confirmed_at_a_power_cut(served):
     pair, writer = served
+    assert "The slower cache" in typed(pair, f"orchestrate speed --cache {FAST}")
     write_key(pair, "cache", f'"{FAST}"')
     typed(pair, "orchestrate up")
     assert cached_nodes(pair) == {N1, N2}

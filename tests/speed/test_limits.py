@@ -16,6 +16,7 @@ from states.subjects.speed.limits import (
     Limit,
     Load,
     Packets,
+    describe_cache,
     describe_slow_disks,
     judge,
 )
@@ -112,3 +113,11 @@ def test_nothing_is_written_through_a_link_or_below_a_mount_point(tmp_path):
     (tmp_path / "name").symlink_to("precious")
     assert write(tmp_path).returncode
     assert (tmp_path / "precious").read_text() == "text"
+
+
+@pytest.mark.parametrize(
+    ("disk", "flush_ms", "words"),
+    [(0.9, 0.1, "10.6 ms, which is 9.4 times"), (0.9, 15, "little or nothing"), (0.1, 0.1, "little or nothing")],
+)
+def test_a_cache_gains_only_where_a_slower_disk_is_the_limit(disk, flush_ms, words):
+    assert words in " ".join(describe_cache(load(disk=disk), {"a": 0.01, "b": flush_ms}))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import anyio
 import click
-from attrs import asdict, frozen
+from attrs import Factory, asdict, frozen
 
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import connect_to_nodes, read_config
@@ -17,12 +17,13 @@ from orchestrator.config import Config
 from orchestrator.config.mount_options import options_for_shares
 from orchestrator.errors import ConfigError
 from orchestrator.node.look_at_all import look_at_all_nodes
+from orchestrator.node_call import ask_each
 from orchestrator.render import make_console, print_wrapped
-from orchestrator.subjects.speed.measure import LOAD_SECONDS, Measurement, SpeedTest
+from orchestrator.subjects.speed.measure import LOAD_SECONDS, Measurement, SpeedTest, measure_flush_ms
 from states.health.resync_summary import running_resyncs
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Direction
-from states.subjects.speed.limits import Limit, Load, Verdict, judge
+from states.subjects.speed.limits import Limit, Load, Verdict, describe_cache, judge, ms_with_cache
 
 MOUNT_SECONDS = 2 * LOAD_SECONDS + 4
 
@@ -34,6 +35,7 @@ class SpeedReport:
     path: str
     found: Measurement
     shares_need_sync: bool
+    cache_flush_ms: dict[str, float] = Factory(dict)
 
     def _verdict(self, load: Load) -> Verdict:
         return judge(load, is_mounted_sync="sync" in self.found.mount.options, shares_need_sync=self.shares_need_sync)
@@ -51,12 +53,18 @@ class SpeedReport:
                 yield f"  A flush of {disk.name} on {disk.node} takes {disk.flush_ms:.1f} ms."
         if (round_trip := self.found.mount.round_trip_ms) is not None:
             yield f"  A round trip to the other node takes {round_trip:.1f} ms."
-        yield from filter(None, dict.fromkeys(self._verdict(load).remedy for load in (small, large)))
+        if self.cache_flush_ms:
+            yield from describe_cache(small, self.cache_flush_ms)
+        else:
+            yield from filter(None, dict.fromkeys(self._verdict(load).remedy for load in (small, large)))
 
     def to_json(self) -> dict[str, object]:
         """Return the same for `--json`."""
         loads = {"small": self.found.small, "large": self.found.large}
         judged = {name: asdict(load) | asdict(self._verdict(load)) for name, load in loads.items()}
+        if self.cache_flush_ms:
+            small_ms = ms_with_cache(self.found.small, max(self.cache_flush_ms.values()))
+            judged["cache"] = {"flush_ms": self.cache_flush_ms, "small_write_ms": small_ms}
         return {"mount": self.path, "node": self.found.node, "round_trip_ms": self.found.mount.round_trip_ms, **judged}
 
 
@@ -66,9 +74,16 @@ def _limit_line(verdict: Verdict) -> str:
 
 
 @click.command()
+@click.option(
+    "--cache",
+    "caches",
+    multiple=True,
+    metavar="[NODE=]DISK",
+    help="Also say what this unused SSD would gain as a cache. Its contents stay as they are.",
+)
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 @click.pass_obj
-def speed(obj: dict[str, Path | None], as_json: bool) -> int:
+def speed(obj: dict[str, Path | None], caches: tuple[str, ...], as_json: bool) -> int:
     """Measure how fast the pair writes, and say whether disks, link or settings are the limit.
 
     A node writes to a file without a name for about ten seconds, and clients are slower meanwhile. Samba and the
@@ -79,7 +94,7 @@ def speed(obj: dict[str, Path | None], as_json: bool) -> int:
             f"{config.path} names no mount, so there is no place to write to.\n"
             "  To describe one: orchestrate explain services"
         )
-    reports, warnings = anyio.run(_measure, config, as_json)
+    reports, warnings = anyio.run(_measure, config, _caches_by_node(config, caches), as_json)
     if as_json:
         click.echo(json.dumps({"mounts": [one.to_json() for one in reports], "warnings": warnings}))
         return 0
@@ -90,14 +105,24 @@ def speed(obj: dict[str, Path | None], as_json: bool) -> int:
     return 0
 
 
-async def _measure(config: Config, quiet: bool) -> tuple[list[SpeedReport], list[str]]:
+def _caches_by_node(config: Config, typed: tuple[str, ...]) -> dict[str, str]:
+    found: dict[str, str] = {}
+    for node, _, disk in (one.rpartition("=") for one in typed):
+        if node not in ("", *config.storage_nodes):
+            raise ConfigError(f"--cache: one of {', '.join(config.storage_nodes)} was expected, found {node!r}")
+        found |= dict.fromkeys([node] if node else config.storage_nodes, disk)
+    return found
+
+
+async def _measure(config: Config, caches: dict[str, str], quiet: bool) -> tuple[list[SpeedReport], list[str]]:
     reports = []
     async with connect_to_nodes(config) as remote:
         facts = await look_at_all_nodes(remote)
+        flush_ms = await ask_each(caches, lambda node: measure_flush_ms(remote.transport, node, caches[node]))
         for name, path in config.mounts.items():
             test = SpeedTest(remote.config, remote.transport, facts, name)
             found = await run_with_busy_notice(f"measuring {path}, about {MOUNT_SECONDS} s", test.run, quiet=quiet)
-            reports.append(SpeedReport(path, found, "sync" in options_for_shares(config, name)))
+            reports.append(SpeedReport(path, found, "sync" in options_for_shares(config, name), flush_ms))
     return reports, list(_why_unusual(config, facts))
 
 

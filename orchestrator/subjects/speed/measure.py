@@ -112,6 +112,15 @@ SCRIPT = read_scripts("subjects/speed/measure.sh")
 LOAD_SECONDS = 4
 SMALL_BYTES, LARGE_BYTES, MOST_BYTES = 4 << 10, 8 << 20, 1 << 30
 PART_OF_FREE_ROOM = 32
+CACHE_FLUSHES = 200
+
+
+async def measure_flush_ms(transport: Transport, node: str, disk: str) -> float:
+    """Return how long an unused disk takes for a small write with its flush. Raises StepFailedError."""
+    said = await NodeShell(transport, node, SCRIPT).call("try that cache", "rewrite_flushed", disk, str(CACHE_FLUSHES))
+    if (written := parse_dd(said)) is None:
+        raise failure(f"{node} has written nothing to {disk}", " ".join(said.split()), "name another disk")
+    return 1000 * written.seconds / written.blocks
 
 
 @frozen

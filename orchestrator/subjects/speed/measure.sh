@@ -1,4 +1,5 @@
 # Times flushed writes on a mounted file system, and reads the kernel's counters.
+# Needs: subjects/disk/look.sh
 export LC_ALL=C
 
 real_disks() { # FOLDER: of a block device in /sys. Only a whole disk counts its flushes
@@ -31,4 +32,11 @@ write_flushed() { # MOUNT NAME BYTES COUNT SECONDS
 	exec 3>"$1/$2" && rm "$1/$2" && [ -f /proc/self/fd/3 ] || return
 	said=$(timeout --foreground -s INT "$5" dd if=/dev/zero of=/proc/self/fd/3 bs="$3" count="$4" oflag=dsync conv=notrunc 2>&1)
 	case $? in 0 | 124) printf '%s\n' "$said" ;; *) printf '%s\n' "$said" >&2; return 1 ;; esac
+}
+
+rewrite_flushed() { # DISK COUNT: writes the first blocks of an unused disk back as they are
+	local used
+	used=$(why_disk_is_used "$1")
+	[ -z "$used" ] || { printf '%s %s\n' "$1" "$used" >&2; return 1; }
+	dd if="$1" of="$1" bs=4096 count="$2" iflag=direct oflag=direct,dsync conv=notrunc,nocreat 2>&1
 }

@@ -12,6 +12,9 @@ MOSTLY, FULLY = 0.6, 0.85
 ROUND_TRIPS_PER_WRITE = 3
 """For the data, the journal, and the journal's commit."""
 SLOW_FLUSH_MS = 1.0
+LEAST_GAIN = 1.3
+LEAST_PART_NOT_DISKS = 0.05
+"""A disk also counts as busy while it does other work."""
 FEWEST_LOST, LEAST_PART_LOST = 3, 0.001
 MEND_LINK = "Check the cable, the network cards and any switch between the nodes. `ip -s link` shows a card's errors."
 FASTER_DISKS = "SSDs with power-loss protection, or a RAID controller with a battery, flush in less than 1 ms."
@@ -116,6 +119,26 @@ def _busiest_part(load: Load) -> Verdict:
 
 def _of_the_time(part: float) -> str:
     return f"for {100 * min(part, 1.0):.0f} % of the time"
+
+
+def ms_with_cache(load: Load, cache_flush_ms: float) -> float:
+    """Estimate how long one write of this load would take with a cache. The wait for the busiest disk goes. Each flush
+    takes two of the cache instead, because dm-writecache stores the data before the record of it."""
+    busy_seconds = max((one.busy_seconds for one in load.disks), default=0.0)
+    other_seconds = max(load.seconds - busy_seconds, LEAST_PART_NOT_DISKS * load.seconds)
+    return 1000 * other_seconds / load.writes + 2 * ROUND_TRIPS_PER_WRITE * cache_flush_ms
+
+
+def describe_cache(load: Load, flush_ms: Mapping[str, float]) -> Iterator[str]:
+    """Yield what a cache would gain. `flush_ms`: of that disk, by node."""
+    node = max(flush_ms, key=flush_ms.__getitem__)
+    now, then = 1000 * load.seconds / load.writes, ms_with_cache(load, flush_ms[node])
+    yield f"The slower cache, that of {node}, takes {flush_ms[node]:.2f} ms for a flush."
+    if now < LEAST_GAIN * then:
+        yield f"It would gain little or nothing: a small write would take about {then:.1f} ms."
+    else:
+        yield f"With it, a small write would take about {then:.1f} ms, which is {now / then:.1f} times as fast."
+        yield "To add it: orchestrate explain 'an SSD as a cache'"
 
 
 @frozen
