@@ -17,6 +17,7 @@ from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.subjects.backup.nodes import BackupNodes, KnownBackups, NodeFailedError, schedule_of
+from states.model.resync_estimate import format_time_left
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
 from states.subjects.backup.place import section_of_place
 from states.subjects.backup.problems import (
@@ -71,6 +72,8 @@ async def _ask_place(question: Question, place: str) -> Answer:
     )
     job = known.job
     activities = [describe_job(job)] if job and not job.restores else []
+    if place and (last := known.record.backup):  # the look has the age of the first place
+        activities.append(f"the last backup to {place} was made {format_time_left(abs(question.now - last.at))} ago")
     if known.may_unplug and known.record.backup is not None and job is None:
         activities.append(f"no backup disk is in use on {nodes.section.node}, so you can unplug or change it")
     return Answer(problems, activities=(*activities, *[PAUSED] * (known.is_paused and bool(schedule.minutes))))
