@@ -82,7 +82,7 @@ NODE_PARTS: dict[str, tuple[NodePart, ...]] = {
         P("GUARD_UNIT", "orchestrate-guard", "makes a node leave if the other one may take over"),
     ),
     "`[versions]`": (
-        P("VERSIONS_UNIT", "orchestrate-versions", "the guard, which takes, mounts and deletes versions"),
+        P("VERSIONS_UNIT", "orchestrate-versions", "the pool guard, which takes, mounts and deletes versions"),
         P("AUDIT_FOLDER", "/var/log/orchestrate-audit", "who has changed, moved or deleted which file. Only root can read it"),
         P("FREE_ROOM_PROGRAM", "/usr/local/lib/orchestrate-free-room", "tells SMB clients the room that is left before writes are stopped"),
     ),

@@ -252,7 +252,7 @@ def test_a_node_without_room_or_guard_is_left_out_and_stopped_writes_refuse():
         return nodes_for_version(pair(), WANTED, {one.node: one for one in reports})
 
     assert chosen(report(), report(OTHER)) == {ONE: "", OTHER: ""}
-    assert chosen(report()) == {ONE: "", OTHER: "its guard does not run"}
+    assert chosen(report()) == {ONE: "", OTHER: "its pool guard does not run"}
     assert "its pool" in chosen(report(), report(OTHER, use(4)))[OTHER]
     assert "writes are stopped" in chosen(report(), report(OTHER, stopped_by=OTHER)).evidence
     assert "no thin pool" in chosen(report(), GuardReport(OTHER)).evidence

@@ -168,7 +168,7 @@ async def _list_all(config: Config, protect_days: int) -> tuple[object, list[str
     async with open_pair(config) as pair:
         reports = pair.reports
     if not reports:
-        raise failure("The versions cannot be listed", "no node runs its guard", "orchestrate status")
+        raise failure("The versions cannot be listed", "no node runs its pool guard", "orchestrate status")
     having = {at: [node for node, one in reports.items() if at in one.versions] for at in pair.versions}
     lines = [
         format_time(at) + f"  only on {nodes[0]}" * (len(nodes) < len(reports)) + _why_it_stays(pair, at)

@@ -76,7 +76,7 @@ class VersionedPair:
         serving = [self.reports[node] for node in primaries if node in self.reports]
         if not serving:
             raise failure(
-                "The files cannot be reached", "no node serves them, and runs its guard", "orchestrate status"
+                "The files cannot be reached", "no node serves them, and runs its pool guard", "orchestrate status"
             )
         best = max(serving, key=lambda one: (at in one.versions, len(one.versions)))
         if at is not None and at not in best.versions:

@@ -58,7 +58,9 @@ def _why_not_erased(found: PoolOnDisk, report: GuardReport | None) -> tuple[str,
     if found.works:
         return f"the pool {group}/{found.pool} on {node} works", Advice("to see what else is wrong", STATUS)
     if not found.is_active and (report is None or not report.activation_failure):
-        seen = f"{found.volume} on {node} is not active, but its guard has not reported that LVM fails to activate it"
+        seen = (
+            f"{found.volume} on {node} is not active, but its pool guard has not reported that LVM fails to activate it"
+        )
         return seen, Advice("to see whether that changes within a minute", STATUS)
     if found.strangers:
         seen = f"the pool also has {', '.join(found.strangers)}, which no copy would bring back"

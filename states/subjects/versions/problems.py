@@ -140,7 +140,7 @@ def _how_to_enlarge(pool: NamedPool) -> Advice:
 
 def unguarded_problem(node: str, *, is_installed: bool) -> Problem:
     """Return the problem that a node answers, but its guard does not."""
-    what = "the guard of the versions does not run, so their pool can run full"
+    what = "the pool guard does not run, so the pool of the versions can run full"
     seen = "orchestrate-versions.service has given no sign for a minute"
     start = Advice("to start it", ("systemctl", "enable", "--now", "orchestrate-versions"), node)
     return Problem(VERSIONS_UNGUARDED, node, what, seen, start if is_installed else Advice("to install it", UP))
@@ -258,11 +258,11 @@ def _problems_of_node(report: GuardReport, now: float, *, is_stopped: bool) -> I
         advice = advise_decision("find out what has changed so many files", "versions-lost")
         yield Problem(VERSIONS_LOST, node, what, seen, advice)
     if report.audit_failure:
-        advice = advise_repair(node, f"on {node}, correct that. The guard tries again by itself")
+        advice = advise_repair(node, f"on {node}, correct that. The pool guard tries again by itself")
         yield Problem(AUDIT_FAILED, node, "changes to files are not recorded", report.audit_failure, advice)
     if report.own_failure:
-        advice = advise_repair(node, f"on {node}, correct that. The guard tries again by itself")
-        yield Problem(VERSIONS_UNGUARDED, node, "the guard of the versions has a fault", report.own_failure, advice)
+        advice = advise_repair(node, f"on {node}, correct that. The pool guard tries again by itself")
+        yield Problem(VERSIONS_UNGUARDED, node, "the pool guard has a fault", report.own_failure, advice)
 
 
 VERSIONS_SHORT = ProblemKind("versions-short", Severity.WARNING, evidence_is_a_tally=True)

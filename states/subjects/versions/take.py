@@ -50,7 +50,7 @@ def _why_none_for(facts: ClusterFacts, wanted: WantedResource, node: str, report
     if not facts.node(node).reachable:
         return "it cannot be reached"
     if report is None or report.pool is None:
-        return "its guard does not run"
+        return "its pool guard does not run"
     if report.pool.use.room() >= PoolLevel.SHORT:
         return f"its pool {report.pool.use}"
     return "its copy may lack writes" if refuse_backup(facts, wanted, node) else ""
