@@ -14,9 +14,12 @@ SOURCES = (
     "orchestrator/subjects/backup/on_node/*.py",
     "orchestrator/subjects/clients/holders.py",
     "orchestrator/subjects/contents/on_node/*.py",
+    "orchestrator/subjects/move_in/apple_double.py",
     "orchestrator/subjects/move_in/on_node.py",
     "orchestrator/subjects/placing/file_rights.py",
     "orchestrator/subjects/placing/on_node.py",
+    "orchestrator/subjects/quotas/on_node/*.py",
+    "orchestrator/subjects/shares/top_on_node.py",
 )
 """These import only each other and the standard library."""
 MAIN = "import importlib, sys\nimportlib.import_module(sys.argv[1]).main(*sys.argv[2:])\n"

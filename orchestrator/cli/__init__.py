@@ -189,6 +189,7 @@ COMMAND_SYNONYMS = {
     "usage": "room",
     "space": "room",
     "quota": "room",
+    "quotas": "room",
     "convmv": "check-files",
     "audit-log": "audit",
     "deleted": "audit",

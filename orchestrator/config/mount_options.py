@@ -27,7 +27,7 @@ def options_for_shares(config: Config, name: str) -> tuple[str, ...]:
     """Return the mount options that the shares of a service or a file system need. Samba flushes data, but no new,
     renamed or deleted name. `dirsync` does that. GFS2 ignores `dirsync`, so it is mounted with `sync`, which a node's
     flusher removes while it does that work. GFS2 has ACLs only with `acl`."""
-    shares = [one for one in config.share.values() if name in (one.service, one.filesystem)]
+    shares = config.shares_in(name).values()
     if config.samba.clustering == "none":
         return ()
     rights = ("acl",) if name not in config.service and any(one.is_managed for one in shares) else ()
@@ -36,6 +36,13 @@ def options_for_shares(config: Config, name: str) -> tuple[str, ...]:
     if not config.samba.sync_names:
         return *rights, COMMIT_EACH_SECOND
     return *rights, "dirsync" if name in config.service else "sync"
+
+
+def options_for_quotas(config: Config, name: str) -> tuple[str, ...]:
+    """Return the mount options that make a service or a file system enforce its quotas."""
+    if not config.has_quotas(name):
+        return ()
+    return ("usrquota",) if name in config.service else ("quota=on", "quota_quantum=10", "suiddir")
 
 
 def needs_write_through(config: Config, name: str) -> bool:
@@ -62,4 +69,5 @@ def _written_options(config: Config, name: str) -> str:
 
 def mount_options(config: Config, name: str) -> str:
     """Return all mount options of a service or a file system, as mount(8) takes them."""
-    return ",".join(filter(None, (_written_options(config, name), *options_for_shares(config, name)))) or "defaults"
+    ours = *options_for_quotas(config, name), *options_for_shares(config, name)
+    return ",".join(filter(None, (_written_options(config, name), *ours))) or "defaults"

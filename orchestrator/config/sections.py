@@ -27,6 +27,7 @@ from orchestrator.subjects.backup.section import BackupSection, FurtherBackupSec
 from orchestrator.subjects.domain.section import DomainSection
 from orchestrator.subjects.exports.section import ExportSection
 from orchestrator.subjects.preparation.section import PrepareSection
+from orchestrator.subjects.quotas.section import QuotaSection
 from orchestrator.subjects.service.section import ServiceSection, parts_in_start_order, service_layer_specs
 from orchestrator.subjects.shares.section import ShareSection
 from orchestrator.subjects.smart.section import SmartSection
@@ -345,6 +346,7 @@ class Config:
     domain: DomainSection = Factory(DomainSection)
     prepare: PrepareSection = field(factory=PrepareSection, kw_only=True)
     versions: VersionsSection | None = field(default=None, kw_only=True)
+    quota: QuotaSection = field(factory=QuotaSection, kw_only=True)
     backup: BackupSection = field(factory=BackupSection, kw_only=True)
     backup_to: dict[str, FurtherBackupSection] = field(factory=dict, kw_only=True)
     smart: SmartSection = field(factory=SmartSection, kw_only=True)
@@ -607,6 +609,14 @@ class Config:
     def folder_of(self, served: ServedFolder) -> str:
         """The absolute path of a share or an export."""
         return f"{self.mount_of(served)}/{served.path}".rstrip("/")
+
+    def shares_in(self, mount: str) -> dict[str, ShareSection]:
+        """The shares of a service or a file system."""
+        return {name: one for name, one in self.share.items() if mount in (one.service, one.filesystem)}
+
+    def has_quotas(self, mount: str) -> bool:
+        """Whether a service or a file system has a limit for a share or a user."""
+        return any(one.quota or self.quota != QuotaSection() for one in self.shares_in(mount).values())
 
     @property
     def samba_service(self) -> str:

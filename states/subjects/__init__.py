@@ -31,6 +31,7 @@ SUBJECTS = (
         "snapshots",
         "versions",
         "recycle",
+        "quotas",
         "audit",
         "ransomware",
         "backup",

@@ -106,3 +106,13 @@ def test_it_empties_by_age_and_gives_way_oldest_first(mount, monkeypatch, free_b
     )
     recycle.empty_bin(str(mount), times[is_old])
     assert left_in_bin(mount) == sorted({*left, *(path[0] for path in left)})
+
+
+def test_only_the_owner_who_is_short_of_room_loses_files_and_the_oldest_first(mount, monkeypatch):
+    monkeypatch.setattr(recycle, "missing_bytes", lambda *_: 0)
+    for name in ("others", "older", "newer"):
+        delete(mount, f"files/{name}")
+        if name == "others":
+            os.chown(mount / ".orchestrate/bin/files/others", 4321, -1)
+    recycle.empty_bin(str(mount), 0, {1234: 1})
+    assert left_in_bin(mount) == ["files", "files/newer", "files/others"]

@@ -9,7 +9,7 @@ from pathlib import Path
 from attrs import Factory, define
 
 from orchestrator.subjects.audit.deleters import changes_among
-from orchestrator.subjects.audit.events import FileEvent, path_in_mount
+from orchestrator.subjects.audit.events import FileAction, FileEvent, path_in_mount
 from orchestrator.subjects.audit.log import LOG_DIR, AuditLog
 from orchestrator.subjects.audit.reader import HOLD_SECONDS, EventReader
 from orchestrator.subjects.audit.spool import Spool
@@ -33,6 +33,7 @@ class Recorder:
         lambda self: {one.name: one.real_path for one in self.settings.mounts}, takes_self=True
     )
     failure: str = ""
+    deletions: int = 0
 
     def path_in_mount(self, path: str) -> str:
         """Return an absolute path as an event has it."""
@@ -49,6 +50,7 @@ class Recorder:
                     settings_at = time.monotonic()
                     self.samba = OwnersSamba.read(Path(self.settings.smb_conf))
                 events = reader.read(spool.take_lines(), time.time(), self.samba.guest)
+                self.deletions += sum(one.action in (FileAction.DELETED, FileAction.DELETED_AT_CLOSE) for one in events)
                 self.hear(changes_among(events))
                 self._write(log, events, trims=is_due)
                 time.sleep(BATCH_SECONDS)  # so that a busy smbd does not wake this thread for each line

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from types import MappingProxyType
 from typing import Any
 
 from attrs import evolve, frozen
@@ -85,8 +86,9 @@ async def measure_room(
     place: PathInMount,
     since: float | None,
     show: Callable[[str, int, int], None],
+    share_owners: Mapping[str, str] = MappingProxyType({}),
 ) -> RoomReport:
-    """Raises ConfigError and StepFailedError."""
+    """`share_owners`: names for the users that stand for shares. Raises ConfigError and StepFailedError."""
     tree, earlier = choose_trees(config, trees, place.mount, since)
     served = folders_in(config, place.mount)
     shares = {} if place.names else served
@@ -116,6 +118,7 @@ async def measure_room(
         before = before or {"start": "", "folders": {}, "owners": {}}
     numbers = [*now["owners"], *(before["owners"] if before else ())]
     names = await _names_of_users(transport, trees.live.get(place.mount, tree).node, numbers)
+    names = {uid: share_owners.get(uid, name) for uid, name in names.items()}
     start, share_paths = now["start"], {name: "/".join(path) for name, path in shares.items()}
     folders = {path: shown(path) for one in (now, before) if one for path in one["folders"] if path != one["start"]}
     inner = [(name, path) for path, name in folders.items() if path not in share_paths.values()]

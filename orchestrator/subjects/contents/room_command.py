@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
 import anyio
@@ -19,12 +20,14 @@ from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job import JobSite
 from orchestrator.subjects.contents.room import RoomReport, Use, measure_room
 from orchestrator.subjects.contents.trees import look_at_trees, places_of
+from orchestrator.subjects.quotas.limits import ask_quotas
 from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.files import guard_settings
 from orchestrator.subjects.versions.paths import format_time
 from orchestrator.subjects.versions.take import take_version
 from orchestrator.text.sanitize import printable
 from states.model.size_format import format_size
+from states.subjects.quotas.problems import QuotaUse
 
 LARGEST_ROWS, GROWING_ROWS, PATH_END = 10, 3, 100
 
@@ -35,10 +38,13 @@ LARGEST_ROWS, GROWING_ROWS, PATH_END = 10, 3, 100
     "--since", type=MomentOption(), help=f"Show the growth since the version of then: {FORMS}. Default: a week."
 )
 @click.option("--now", is_flag=True, help="Take a version first, so that the figures are those of now.")
+@click.option("--recount", is_flag=True, help="Count all files anew for the quotas, as after a restore.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON, with all folders and owners.")
 @click.pass_obj
-def room(obj: dict[str, Path | None], path: str | None, since: float | None, now: bool, as_json: bool) -> int:
-    """Show what fills the disk: shares, folders, owners and the largest files, and how much each has grown.
+def room(
+    obj: dict[str, Path | None], path: str | None, since: float | None, now: bool, recount: bool, as_json: bool
+) -> int:
+    """Show what fills the disk: shares, folders, owners and the largest files, how much each has grown, and the quotas.
 
     PATH is a folder, such as files/projects. It reads the newest version, on the standby if there is one. Without
     versions it reads the files that are served, but not on GFS2."""
@@ -47,18 +53,27 @@ def room(obj: dict[str, Path | None], path: str | None, since: float | None, now
     if now:
         take_version_first(obj, config)
 
-    async def measure() -> tuple[list[RoomReport], dict[str, str]]:
+    async def measure() -> tuple[list[RoomReport], list[QuotaUse], dict[str, str]]:
         async with connect_to_nodes(config, compare=False) as remote:
             trees = await look_at_trees(config, remote.transport)
-            rooms = [await measure_room(config, remote.transport, trees, one, since, show) for one in places]
-            return rooms, dict(trees.unasked)
+            rooms, uses = [], list[QuotaUse]()
+            for place in places:
+                owners: Mapping[str, str] = {}
+                if config.has_quotas(place.mount) and (live := trees.live.get(place.mount)):
+                    call, progress = "recount" if recount else "read", partial(show, f"counting {place.mount}")
+                    found = await ask_quotas(config, remote.transport, live.node, place.mount, call, progress)
+                    owners, uses = found.owners, [*uses, *found.uses]
+                rooms.append(await measure_room(config, remote.transport, trees, place, since, show, owners))
+            return rooms, uses, dict(trees.unasked)
 
     with progress_bars(in_bytes=False) as show:
-        rooms, unasked = anyio.run(measure)
+        rooms, quotas, unasked = anyio.run(measure)
     if as_json:
-        click.echo(json.dumps({"file_systems": list(map(asdict, rooms)), "not_asked": unasked}))
+        lists = {"file_systems": list(map(asdict, rooms)), "quotas": list(map(asdict, quotas))}
+        click.echo(json.dumps({**lists, "not_asked": unasked}))
         return 0
     parts = [part for one in rooms for part in _parts_of(one, asks_growth=since is not None, is_new=now)]
+    parts += [_table_of_quotas(quotas)] if quotas else []
     parts += [f"{node} could not be asked, and may have other versions: {why}" for node, why in unasked.items()]
     click.echo("\n\n".join(parts))
     return 0
@@ -122,3 +137,12 @@ def _table(heading: str, uses: Sequence[Use], *, has_growth: bool) -> str:
     lines = [f"{size:>10}{f'  {growth:>11}' * has_growth}  {files:>9}  {name}" for size, growth, files, name in rows]
     more = len(uses) - len(listed)
     return "\n".join((*lines, *[f"and {more} more, which --json lists"] * bool(more)))
+
+
+def _table_of_quotas(uses: Sequence[QuotaUse]) -> str:
+    """The fullest first."""
+    rows = [("USED NOW", "LIMIT", "", "QUOTA")]
+    for one in sorted(uses, key=lambda one: -one.share_used):
+        limit, percent = (_size(one.limit_bytes), f"{one.share_used * 100:.0f} %") if one.limit_bytes else ("none", "")
+        rows.append((_size(one.used_bytes), limit, percent, f"{one.kind} {printable(one.name)}"))
+    return "\n".join(f"{used:>10}  {limit:>10}  {percent:>5}  {name}" for used, limit, percent, name in rows)

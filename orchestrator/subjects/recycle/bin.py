@@ -9,11 +9,15 @@ import errno
 import os
 import re
 import stat
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from types import MappingProxyType
 from typing import NamedTuple
 
 from orchestrator.subjects.placing.on_node import opened, rename_without_replacing
+from orchestrator.subjects.quotas.on_node.kernel import KernelQuotas
+from orchestrator.subjects.quotas.on_node.record import read_record
 from orchestrator.subjects.shares.section import BIN_NAMES, SHARES_GID, STATE_FOLDER
 from orchestrator.subjects.versions.copy_back import folder_at, status_of
 
@@ -21,7 +25,7 @@ FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 LATER_COPY = re.compile(r"Copy #\d+ of (.+)", re.DOTALL)
 """What Samba calls a file whose name the bin has already."""
 LOW_SHARE, ENOUGH_SHARE = 0.15, 0.2
-"""Of a file system that is free. The bin gives way long before the warning that it is nearly full."""
+"""Of a file system or a quota that is free. The bin gives way long before the warning that it is nearly full."""
 
 Names = tuple[str, ...]
 
@@ -32,6 +36,7 @@ class Deleted(NamedTuple):
     at: float
     names: Names
     size: int
+    owner: int
 
     @property
     def former_names(self) -> Names:
@@ -70,7 +75,7 @@ def _files_in(top: int, names: Names, *, below: bool) -> Iterator[Deleted]:
             found = {name: status_of(folder, name) for name in listed}
         for name, one in found.items():
             if one is not None and not stat.S_ISDIR(one.st_mode):
-                yield Deleted(one.st_ctime, (*current, name), one.st_size)
+                yield Deleted(one.st_ctime, (*current, name), one.st_size, one.st_uid)
             elif one is not None and below:
                 pending.append((*current, name))
 
@@ -111,7 +116,7 @@ def _make_folder_like_parent(parent: int, name: str, owner: int) -> None:
         os.mkdir(name, 0o770, dir_fd=parent)
         with opened(name, FOLDER, parent) as made:
             os.fchown(made, owner, -1)
-            os.fchmod(made, stat.S_IMODE(os.fstat(parent).st_mode) & 0o2770)
+            os.fchmod(made, stat.S_IMODE(os.fstat(parent).st_mode) & 0o6770)
 
 
 def missing_bytes(mount: str, wanted_share: float) -> float:
@@ -120,17 +125,26 @@ def missing_bytes(mount: str, wanted_share: float) -> float:
     return (wanted_share * room.f_blocks - room.f_bavail) * room.f_frsize
 
 
-def empty_bin(mount: str, deleted_before: float) -> None:
-    """Remove what is older, and then the oldest files while the file system is short of room."""
+def missing_in_quotas(mount: str) -> dict[int, float]:
+    """Return how much has to be freed for each owner whose quota is short of room. A file in the bin still counts."""
+    kernel = KernelQuotas.of_mount(mount)
+    quotas = {uid: kernel.read(uid) for uid in read_record(mount).limited} if kernel.are_enforced else {}
+    short = {uid: one for uid, one in quotas.items() if one.limit and one.used > (1 - LOW_SHARE) * one.limit}
+    return {uid: one.used - (1 - ENOUGH_SHARE) * one.limit for uid, one in short.items()}
+
+
+def empty_bin(mount: str, deleted_before: float, missing_by_owner: Mapping[int, float] = MappingProxyType({})) -> None:
+    """Remove what is older, and then the oldest files while the file system, or their owner, is short of room."""
     with open_bin(mount) as top:
         if top is None:
             return
         lacking = missing_bytes(mount, ENOUGH_SHARE) if missing_bytes(mount, LOW_SHARE) > 0 else 0
+        owner_lacks = defaultdict(float, missing_by_owner)
         for file in sorted(_files_in(top, (), below=True)):
-            if file.at >= deleted_before and lacking <= 0:
-                break
-            _remove(top, file.names)
-            lacking -= file.size
+            if file.at < deleted_before or lacking > 0 or owner_lacks[file.owner] > 0:
+                _remove(top, file.names)
+                lacking -= file.size
+                owner_lacks[file.owner] -= file.size
 
 
 def _remove(top: int, names: Names) -> None:

@@ -7,7 +7,7 @@ import time
 
 from attrs import Factory, define
 
-from orchestrator.subjects.recycle.bin import LOW_SHARE, empty_bin, make_bin, missing_bytes
+from orchestrator.subjects.recycle.bin import LOW_SHARE, empty_bin, make_bin, missing_bytes, missing_in_quotas
 from orchestrator.subjects.versions.background import BackgroundWork
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.store import mount_points
@@ -23,12 +23,13 @@ class BinKeeper:
     settings: GuardSettings
     work: BackgroundWork = Factory(lambda: BackgroundWork(60))
     _searched_at: dict[str, float] = Factory(dict)
+    _searched_for: dict[str, object] = Factory(dict)
 
-    def turn(self, *, is_clock_doubted: bool) -> None:
-        """Call this every few seconds."""
-        self.work.start(lambda: self._keep(is_clock_doubted=is_clock_doubted))
+    def turn(self, deletions: int, *, is_clock_doubted: bool) -> None:
+        """Call this every few seconds. `deletions`: how many files the clients of this node have deleted so far."""
+        self.work.start(lambda: self._keep(deletions, is_clock_doubted=is_clock_doubted))
 
-    def _keep(self, *, is_clock_doubted: bool) -> None:
+    def _keep(self, deletions: int, *, is_clock_doubted: bool) -> None:
         days, mounted = self.settings.rules.recycle_days, mount_points()
         for mount in (one.real_path for one in self.settings.mounts):
             if mount not in mounted:
@@ -38,6 +39,9 @@ class BinKeeper:
                 make_bin(mount)
             # a node that has just taken over has better things to do than that search
             is_due = time.monotonic() - self._searched_at.setdefault(mount, time.monotonic()) > EXPIRY_SECONDS
-            if is_due or missing_bytes(mount, LOW_SHARE) > 0:
-                empty_bin(mount, -math.inf if is_clock_doubted else time.time() - days * 86400)
+            missing = missing_in_quotas(mount)
+            may_free_quota = missing and self._searched_for.get(mount) != (set(missing), deletions)
+            if is_due or may_free_quota or missing_bytes(mount, LOW_SHARE) > 0:
+                empty_bin(mount, -math.inf if is_clock_doubted else time.time() - days * 86400, missing)
                 self._searched_at[mount] = time.monotonic()
+            self._searched_for[mount] = set(missing), deletions

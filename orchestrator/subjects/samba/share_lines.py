@@ -34,6 +34,8 @@ def share_lines(config: Config, share: ShareSection) -> Iterator[str]:
         yield from (f"force group = {SHARES_GROUP}", "create mask = 0660", "directory mask = 0770", "map archive = no")
     else:
         yield "read only = no"
+    if share.quota:
+        yield "inherit owner = unix only"
     if takes_modules(config):
         yield "smb encrypt = desired"
     yield from vfs_lines(config, share, _take_option(options, *MODULE_OPTIONS).replace(",", " ").split())

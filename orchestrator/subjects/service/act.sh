@@ -73,6 +73,9 @@ mount_service() { # MINOR MOUNT OPTIONS DEVICE. With _netdev, a shutdown unmount
 	case ,$options in *,commit=1) # XFS has no such timer, and would refuse the mount
 		case $(blkid -p -o value -s TYPE "$4") in ext3 | ext4 | btrfs) ;; *) options=${options%commit=1}dirsync ;; esac ;;
 	esac
+	case $options in *usrquota*) # btrfs would refuse that
+		case $(blkid -p -o value -s TYPE "$4") in btrfs) options=$(printf %s "$options" | sed s/usrquota/defaults/) ;; esac ;;
+	esac
 	while_writing "$4" 200 mount -o "$options,_netdev" "$4" "$place"
 }
 

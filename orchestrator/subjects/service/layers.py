@@ -25,7 +25,7 @@ SERVICE = Subject(
     act_script=read_scripts(
         "node/smb_listeners.sh",
         "subjects/service/act_mount.sh",
-        "subjects/service/large_attributes.sh",
+        "subjects/service/ext4_features.sh",
         "subjects/service/act.sh",
     ),
     look_calls=steps.service_probe_argvs,

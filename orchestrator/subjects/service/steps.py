@@ -66,11 +66,12 @@ def service_step_argv(kind: str, to: LayerStep) -> Call:
     address = section.address.partition("/")[0]
     vetoed = not forced and not (section.address_first and units)  # only the first step may refuse
     has_streams = to.config.samba.streams and to.instance == to.config.samba_service
-    roomy = ("with_large_attributes", device) if has_streams else ()
+    features: Call = ("with_large_attributes", device) if has_streams else ()
+    features += ("with_quota_feature", device) if to.config.has_quotas(to.instance) else ()
     starts: dict[str, Call] = {
         "sealed": ("seal", mount),
         "formatted": (
-            *roomy,
+            *features,
             "make_file_system",
             minor,
             section.type,
@@ -86,7 +87,7 @@ def service_step_argv(kind: str, to: LayerStep) -> Call:
     }
     stops: dict[str, Call] = {
         "group": ("deactivate_group", minor, section.vg),
-        "mount": ("free_device", device) if forced else (*roomy, "unmount_service", mount, device),
+        "mount": ("free_device", device) if forced else (*features, "unmount_service", mount, device),
         "units": ("force_units", *units) if forced else ("stop_units", mount, *units),
         "address": ("remove_address", address, *((mount, *units) if vetoed else (NONE,))),
     }

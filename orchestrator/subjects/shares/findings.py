@@ -21,7 +21,7 @@ from states.model.remedy import APPLY_CONFIG, Advice, advise_decision, advise_ed
 from states.model.state_enums import Layer
 
 SMALL_ATTRIBUTES = ProblemKind("small-attributes", Severity.NOTICE)
-SCRIPT = read_scripts("subjects/service/large_attributes.sh")
+SCRIPT = read_scripts("subjects/service/ext4_features.sh")
 
 
 async def small_attribute_findings(config: Config, transport: Transport, node: str) -> list[Problem]:

@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.config.mount_options import is_sync_unwanted, options_for_shares
+from orchestrator.config.mount_options import is_sync_unwanted, options_for_quotas, options_for_shares
 from orchestrator.layers.layer_driver_types import Call, Subject
 from orchestrator.layers.once_per_mount import once_per_mount_driver
 from orchestrator.subjects.samba.files import render_samba_conf
@@ -40,7 +40,7 @@ def tidy_stock_prefix(config: Config) -> Call:
 def _prefix_on_gfs2(config: Config) -> Iterator[str]:
     yield from tidy_stock_prefix(config)
     for name, one in config.filesystem.items():
-        for option in options_for_shares(config, name):
+        for option in (*options_for_shares(config, name), *options_for_quotas(config, name)):
             yield from ("with_mount_option", one.mount, option)
         if is_sync_unwanted(config, name):
             yield from ("with_mount_option", one.mount, "async")

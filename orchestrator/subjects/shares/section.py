@@ -53,11 +53,14 @@ class ShareSection:
     """Macs [back up to it](../guide/shares.md#time-machine), and take it for a disk of this size. It needs `streams` in
     `[samba]`. Values: a size such as `"500G"` or `"2T"`."""
 
+    quota: str = ""
+    """The most that [its files may take](../guide/quotas.md). Values: a size such as `"20G"`, or `"none"`."""
+
     @property
     def is_managed(self) -> bool:
         """Whether `up` makes the share's folder, and sets its rights."""
         lists = self.read or self.write or self.guests or self.admins
-        return bool(self.service or lists or self.private or self.time_machine)
+        return bool(self.service or lists or self.private or self.time_machine or self.quota)
 
     @property
     def folder_names(self) -> tuple[str, ...]:

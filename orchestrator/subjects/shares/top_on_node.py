@@ -13,6 +13,7 @@ import errno
 import hashlib
 import json
 import os
+import stat
 import struct
 import sys
 from typing import NamedTuple
@@ -118,8 +119,9 @@ def posix_digest(folder: int) -> bytes:
     """Return Samba's digest of the folder's POSIX rights. Samba ignores a stored ACL with another digest, as after a
     chmod. The layout is that of Samba's smb_acl.idl."""
     status = os.fstat(folder)
-    packed = struct.pack("<IIQQI", 0x20000, 0x20004, status.st_uid, status.st_gid, status.st_mode)
-    for entries in posix_acls(folder):
+    is_folder = stat.S_ISDIR(status.st_mode)  # a file has no default ACL, not even an empty one
+    packed = struct.pack("<IIQQI", 0x20000, 0x20004 * is_folder, status.st_uid, status.st_gid, status.st_mode)
+    for entries in posix_acls(folder)[: 1 + is_folder]:
         packed += struct.pack("<I", len(entries))
         packed += bytes(-len(packed) % 8) + struct.pack("<II", len(entries), 0)
         for one in entries:
@@ -163,9 +165,8 @@ def derived_descriptor(folder: int, new_mode: int) -> Descriptor:
     folders."""
     status, (access, default) = os.fstat(folder), posix_acls(folder)
     owner, group = sid(22, 1, status.st_uid), sid(22, 2, status.st_gid)
-    for_new = allowing_aces(
-        default or entries_of_mode(new_mode), FOR_NEW_FILES_AND_FOLDERS, CREATOR_OWNER, CREATOR_GROUP
-    )
+    inherited = default or entries_of_mode(new_mode) if stat.S_ISDIR(status.st_mode) else []
+    for_new = allowing_aces(inherited, FOR_NEW_FILES_AND_FOLDERS, CREATOR_OWNER, CREATOR_GROUP)
     return Descriptor(SELF_RELATIVE_WITH_DACL, owner, group, b"", (*allowing_aces(access, 0, owner, group), *for_new))
 
 
@@ -184,10 +185,10 @@ def allowing_aces(entries: list[PosixEntry], flags: int, owner: bytes, group: by
     return aces
 
 
-def store_descriptor(folder: int, found: Descriptor) -> None:
+def store_descriptor(folder: int, found: Descriptor, *, is_checked: bool = True) -> None:
     """Write the security descriptor into Samba's attribute. It uses version 4, so that a later chmod by root still
-    wins."""
-    head = struct.pack("<HHIIH64x10s8x64s", 4, 4, 0x20000, 0x20004, 1, b"posix_acl", posix_digest(folder))
+    wins. Unless `is_checked`, the descriptor holds whatever the Unix rights are."""
+    head = struct.pack("<HHIIH64x10s8x64s", 4, 4, 0x20000, 0x20004, is_checked, b"posix_acl", posix_digest(folder))
     aces = b"".join(struct.pack("<BBHI", *one[:2], 8 + len(one.trustee), one.mask) + one.trustee for one in found.aces)
     acl = struct.pack("<HHI", 2, 8 + len(aces), len(found.aces)) + aces
     body, offsets = b"", []
@@ -196,7 +197,6 @@ def store_descriptor(folder: int, found: Descriptor) -> None:
         body += part
     start = struct.pack("<BxHIIII", 1, found.control | SELF_RELATIVE_WITH_DACL, *offsets)
     os.setxattr(folder, WINDOWS_ACL, head + start + body)
-    os.fsync(folder)
 
 
 def open_folder(mount: str, names: list[str]) -> int:
@@ -229,6 +229,7 @@ def tend(folder: int, gid: int, new_mode: int, *, is_mount: bool, has_writers: b
         os.fchmod(folder, status.st_mode & 0o7777 & ~for_logins)
     if mends and (faults["changeable"] or faults["open"]):
         store_descriptor(folder, found._replace(aces=(*GUARDS, *(one for one in found.aces if one not in GUARDS))))
+        os.fsync(folder)
     return [name for name, holds in faults.items() if holds]
 
 

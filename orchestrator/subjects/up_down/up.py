@@ -16,6 +16,7 @@ from orchestrator.subjects.backup.nodes import nodes_with
 from orchestrator.subjects.backup.restore import restore_backup
 from orchestrator.subjects.disk.job import work_on_disks
 from orchestrator.subjects.preparation.probe import remove_sudo_rules
+from orchestrator.subjects.quotas.apply import apply_quotas
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.reach import reach_goal, run_to_goal
 from orchestrator.subjects.up_down.restart import roll
@@ -68,6 +69,8 @@ def bring_up(typed: Invocation, goal: Goal, owner: Owner, *, waits: bool, conver
         outcome = _convert_volumes(typed, outcome, owner, agreed=converts)
     if not goal.degraded and typed.config.prepare.disks and not running_resyncs(goal, outcome.facts):
         outcome = anyio.run(work_on_disks, typed, outcome)
+    if typed.config.share:
+        outcome = anyio.run(apply_quotas, typed, outcome)
     if not goal.degraded and typed.config.prepare.sudo_without_password is False:
         outcome = anyio.run(_end_sudo_without_password, typed, outcome)
     return outcome

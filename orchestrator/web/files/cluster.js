@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { history } from "./history.js";
 import { picture } from "./picture.js";
-import { room } from "./room.js";
+import { quotas, room } from "./room.js";
 import { sign } from "./signs.js";
 import { clock, day, lasting, moment, size, span } from "./words.js";
 
@@ -28,6 +28,7 @@ export function cluster(page, tools) {
     head.moved && h("section", { class: "remedy moved", key: "moved", "aria-label": "Moved addresses" }, remedy(head.moved, tools)),
     h("section", { class: "stage", key: "picture", "aria-label": "Nodes and copies" }, picture(nodes, resources, page, tools)),
     room(page.seen.figures ?? {}, tools.now),
+    quotas(page.seen.figures ?? {}),
     page.seen.history && h("section", { class: "history", key: "history", "aria-labelledby": "past" },
       history(page.seen.history, page, { ...tools, command: (text) => command(text, tools) })),
     h("section", { class: "moves", key: "moves", "aria-labelledby": "last" }, lastChanges(moves, tools)),

@@ -30,3 +30,14 @@ function plot(title, points, mark, words, now, beside) {
       h("polygon", { points: `0,100 ${line} 100,100` }), h("polyline", { points: line })),
     h("p", {}, h("span", {}, when(first)), h("span", {}, when(last))));
 }
+
+/** The fullest first. */
+export function quotas({ quotas: uses = [] }) {
+  const share = (one) => (one.limit_bytes ? one.used_bytes / one.limit_bytes : 0);
+  return uses.length > 0 && h("section", { class: "quotas", key: "quotas", "aria-labelledby": "quotas" },
+    h("h2", { id: "quotas" }, "Quotas"),
+    h("ul", {}, [...uses].sort((one, other) => share(other) - share(one)).map((one) => h("li", { key: `${one.kind} ${one.name}` },
+      h("span", {}, `${one.kind} ${one.name}`),
+      h("meter", { value: share(one), low: 0.8, high: 0.9, optimum: 0, "aria-label": `${one.kind} ${one.name}` }),
+      h("span", {}, `${size(one.used_bytes / 1024)} of ${one.limit_bytes ? size(one.limit_bytes / 1024) : "no limit"}`)))));
+}

@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator.text.read_shell_scripts import read_scripts
 
-SCRIPT = read_scripts("node/look.sh", "subjects/service/large_attributes.sh")
+SCRIPT = read_scripts("node/look.sh", "subjects/service/ext4_features.sh")
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,1 @@
+"""Limits for shares and users, which the file system enforces."""
