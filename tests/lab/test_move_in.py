@@ -4,6 +4,8 @@ import pytest
 
 from tests.lab import working_day_support as day
 from tests.lab.growing_office_support import office, typed
+from tests.lab.versions_support import serving
+from tests.users.test_apple_double import FINDER_INFO, apple_double
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
@@ -21,7 +23,23 @@ def copy_from_own_share(pair):
     assert (pair.folder / "back").read_bytes() == (pair.folder / text).read_bytes()
 
 
+def copy_files_of_a_mac(pair):
+    anna, node = day.Server(day.ADDRESSES[day.ONE_SERVES]), serving(pair)
+    double = apple_double(FINDER_INFO, {"com.apple.metadata:_kMDItemUserTags": b"red"}).hex()
+    write = f'import sys; sys.stdout.buffer.write(bytes.fromhex("{double}"))'
+    pair.lab.run(
+        node,
+        f"mkdir -m 777 /root/usb && cd /root/usb && echo text >a && chmod 666 a && python3 -c '{write}' >._a",
+        check=True,
+    )
+    assert "now a part of NAME: 1" in typed(pair, "orchestrate move-in /root/usb files/mac")
+    day.smbclient(pair, anna, ["get mac/a:AFP_AfpInfo info", "get mac/a:com.apple.metadata\uf022_kMDItemUserTags tags"])
+    assert ((pair.folder / "info").read_bytes()[16:48], (pair.folder / "tags").read_bytes()) == (FINDER_INFO, b"red")
+    day.smbclient(pair, anna, ["deltree mac"])
+
+
 @pytest.mark.parametrize("layout", day.ADDRESSES)
 def test_the_files_of_a_share_can_be_used_by_its_users(tmp_path, layout):
     with office(tmp_path, layout) as (pair, _):
         copy_from_own_share(pair)
+        copy_files_of_a_mac(pair)

@@ -67,6 +67,7 @@ def _lines_of(done: job.Copied) -> list[str]:
     lines = [f"Files copied: {done.copied:,}"]
     lines += [f"Deleted, because the old server no longer has them: {done.deleted:,}"] * bool(done.deleted)
     lines += [f"Left as they are, because they are newer on the pair: {done.newer_here:,}"] * bool(done.newer_here)
+    lines += [f"Files ._NAME of Macs that are now a part of NAME: {done.converted:,}"] * bool(done.converted)
     if done.errors:
         lines += ["Some files could not be copied. Correct that, and type the same again:"]
     return [*lines, *(f"  {printable(one)}" for one in done.errors)]

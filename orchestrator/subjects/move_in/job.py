@@ -68,13 +68,14 @@ def parse_source(text: str, user: str) -> Source:
 
 @frozen
 class Copied:
-    """`found`: names at the source. `newer_here`: files that were left, because they are newer on the pair. `errors`:
-    the first ones, if some files could not be copied."""
+    """`found`: names at the source. `newer_here`: files that were left, because they are newer on the pair.
+    `converted`: see `apple_double.py`. `errors`: the first ones, if some files could not be copied."""
 
     found: int = 0
     copied: int = 0
     deleted: int = 0
     newer_here: int = 0
+    converted: int = 0
     errors: Sequence[str] = ()
 
 
@@ -96,6 +97,7 @@ async def move_in(site: JobSite, source: Source, target: PathInMount, show: Call
         request = {
             "source": source.place,
             "user": source.user,
+            "has_streams": bool(config.samba.streams),
             "password_file": await _send_password(site, node, source),
         }
         place = {"mount": target.mount_path, "names": target.names, "state_folder": STATE_FOLDER}

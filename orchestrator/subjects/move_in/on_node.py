@@ -24,8 +24,11 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import IO, Any
 
-from orchestrator.subjects.contents.on_node.walk import open_path
+from orchestrator.subjects.contents.on_node.walk import Walk, open_path
+from orchestrator.subjects.move_in import apple_double
 from orchestrator.subjects.placing.file_rights import read_rights, set_rights
+from orchestrator.subjects.quotas.on_node.record import SHARE_OWNERS
+from orchestrator.subjects.quotas.on_node.share_owner import give_tree
 
 OLD_SYSTEMS_OWN = (
     *("@eaDir", "@tmp", "#recycle", "#snapshot"),  # Synology
@@ -61,7 +64,9 @@ def main(word: str, request: str = "") -> None:
         sys.exit(str(error))
 
 
-def copy(source: str, user: str, password_file: str, mount: str, names: list[str], state_folder: str) -> dict[str, Any]:
+def copy(
+    source: str, user: str, password_file: str, mount: str, names: list[str], state_folder: str, *, has_streams: bool
+) -> dict[str, Any]:
     """Copy `source` into the folder `names` of the mount, which keeps its own rights."""
     environment = {**os.environ, "TZ": "UTC", "LC_ALL": "C"}
     if password_file:
@@ -79,8 +84,14 @@ def copy(source: str, user: str, password_file: str, mount: str, names: list[str
         earlier = listed.stat().st_size if listed.exists() else 0
         file = stack.enter_context(open(os.open(listed, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600), "ab+"))  # noqa: PTH123 - Path.open takes no mode for a new file
         counts, code, errors = _follow(argv, environment, file)
+        if has_streams:
+            file.seek(earlier)
+            counts["converted"] = sum(_convert_if_of_mac(_path_of(line)) for line in file if b"._" in line)
+            counts["copied"] = max(counts["copied"] - counts["converted"], 0)
         if code == 0:
             counts["deleted"] = _delete_what_is_gone(file, earlier, listed)
+    if os.fstat(top).st_uid in SHARE_OWNERS:
+        give_tree(Walk(mount, ()), names, os.fstat(top).st_uid)
     subprocess.run(["sync", "-f", mount], check=True)
     if code not in (0, VANISHED, PARTIAL) or not counts["found"]:
         sys.exit("\n".join(errors) or f"rsync has ended with {code}")
@@ -93,6 +104,8 @@ def _open_or_make(mount: str, names: list[str]) -> tuple[int, tuple[str, ...]]:
         return open_path(mount, names)
     above = open_path(mount, names[:-1])[0]
     os.mkdir(names[-1], dir_fd=above)
+    if os.fstat(above).st_uid in SHARE_OWNERS:
+        os.chown(names[-1], os.fstat(above).st_uid, -1, dir_fd=above, follow_symlinks=False)
     os.chmod(names[-1], stat.S_IMODE(os.fstat(above).st_mode), dir_fd=above)
     return open_path(mount, names)
 
@@ -146,6 +159,28 @@ def _lines(rsync: subprocess.Popen[Any]) -> Iterator[bytes]:
         yield line.rstrip("\n").encode("latin-1")
 
 
+def _path_of(line: bytes) -> str:
+    """Of a line of the list, which has rsync's escapes."""
+    escaped = line.partition(b"|")[2][:-1]
+    return os.fsdecode(re.sub(rb"\\#([0-7]{3})", lambda code: bytes([int(code[1], 8)]), escaped))
+
+
+def _convert_if_of_mac(path: str) -> bool:
+    """A file `._NAME` stays as it is if there is no NAME, or if the attributes of NAME have no room for it."""
+    *above, name = path.split("/")
+    if not name.startswith(apple_double.PREFIX):
+        return False
+    with ExitStack() as stack:
+        try:
+            folder = open_path(".", above)[0]
+            stack.callback(os.close, folder)
+            return apple_double.convert(folder, name)
+        except OSError as error:
+            if error.errno not in (errno.ENOENT, errno.ENOSPC, errno.E2BIG, errno.ERANGE):
+                raise
+    return False
+
+
 def _delete_what_is_gone(file: IO[bytes], earlier: int, listed: Path) -> int:
     """Delete what only the first `earlier` bytes of the list have, unless it was changed here. Then drop those bytes."""
     fresh = listed.with_name(f"{listed.name}.new")
@@ -158,10 +193,11 @@ def _delete_what_is_gone(file: IO[bytes], earlier: int, listed: Path) -> int:
     file.seek(0)
     gone = []
     while file.tell() < earlier:
-        written, _, name = file.readline().partition(b"|")
+        line = file.readline()
+        written, _, name = line.partition(b"|")
         if name.endswith(b"\n") and hash(name) not in present:
-            gone.append((re.sub(rb"\\#([0-7]{3})", lambda code: bytes([int(code[1], 8)]), name[:-1]), written))
-    deleted = sum(_delete_if_unchanged(os.fsdecode(name), written) for name, written in sorted(gone, reverse=True))
+            gone.append((_path_of(line), written))
+    deleted = sum(_delete_if_unchanged(path, written) for path, written in sorted(gone, reverse=True))
     fresh.replace(listed)
     return deleted
 

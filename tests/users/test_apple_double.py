@@ -1,0 +1,67 @@
+"""Files `._NAME` of a Mac, in real folders."""
+
+import os
+import random
+import struct
+
+import pytest
+
+from orchestrator.subjects.move_in.apple_double import BLANK_FORK, METADATA, convert, parse_apple_double
+
+FINDER_INFO = b"TEXTttxt\0\x0c".ljust(32, b"\0")
+BLANK = (bytes(16) + BLANK_FORK).ljust(286, b"\0")
+
+
+def apple_double(finder_info, named, fork=BLANK):
+    """As macOS writes it."""
+    rows = [(name.encode() + b"\0", value) for name, value in named.items()]
+    at, table = 120 + sum((len(name) + 14) // 4 * 4 for name, _ in rows), b""
+    for name, value in rows:
+        table += (struct.pack(">IIHB", at, len(value), 0, len(name)) + name).ljust((len(name) + 14) // 4 * 4, b"\0")
+        at += len(value)
+    head = struct.pack(">II16sH6I", 0x00051607, 0x00020000, b"Mac OS X".ljust(16), 2, 9, 50, at - 50, 2, at, len(fork))
+    attributes = struct.pack(">2x4s30xH", b"ATTR", len(rows)) + table + b"".join(named.values())
+    return head + finder_info + attributes + fork
+
+
+def converted(folder, data):
+    (folder / "a").write_text("text")
+    (folder / "._a").write_bytes(data)
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        return convert(descriptor, "._a")
+    finally:
+        os.close(descriptor)
+
+
+def test_labels_and_tags_become_attributes(tmp_path):
+    assert converted(tmp_path, apple_double(FINDER_INFO, {"tag:s": b"red", "other": b""}))
+    assert [one.name for one in tmp_path.iterdir()] == ["a"]
+    assert os.getxattr(tmp_path / "a", "user.DosStream.tag\uf022s:$DATA") == b"red\0"
+    assert os.getxattr(tmp_path / "a", "user.DosStream.other:$DATA") == b"\0"
+    assert os.getxattr(tmp_path / "a", METADATA)[122:154] == FINDER_INFO
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"",
+        b"the owner's own text, with an odd name",
+        apple_double(FINDER_INFO, {}, b"a font"),
+        apple_double(FINDER_INFO, {})[:-1],
+    ],
+)
+def test_a_file_stays_if_anything_of_it_would_be_lost(tmp_path, data):
+    assert not converted(tmp_path, data)
+    assert ((tmp_path / "._a").read_bytes(), os.listxattr(tmp_path / "a")) == (data, [])
+
+
+def test_a_damaged_file_is_read_or_refused():
+    chance, whole = random.Random(1), apple_double(FINDER_INFO, {"tags": b"red"})
+    results = []
+    for _ in range(2000):
+        data = bytearray(whole)
+        data[chance.randrange(150)] = chance.randrange(256)
+        results.append(parse_apple_double(bytes(data)))
+    assert None in results
+    assert {len(one.finder_info) for one in results if one} == {32}
