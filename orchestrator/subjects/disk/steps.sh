@@ -95,7 +95,7 @@ remove_unused_cache() { [ "$(field_of "$1/$CACHE_TAG" segtype)" != linear ] || l
 remove_cache() { # GROUP VOLUME DISK: LVM writes the cache back first, and refuses if it cannot
 	local group="$1" fast_disk="$3" pool
 	pool=$(pool_of "$1" "$2")
-	[ "$(field_of "${pool}_tdata" segtype)" != writecache ] || local_lvm lvconvert -q -y --splitcache "$pool" || return
+	[ "$(field_of "${pool}_tdata" segtype)" != writecache ] || local_lvm lvconvert -q -y --splitcache "${pool}_tdata" || return
 	remove_unused_cache "$group" && finish_moves "$group" || return
 	[ "$(local_lvm pvs --noheadings -o pv_pe_alloc_count "$fast_disk" | xargs)" = 0 ] || local_lvm pvmove -q -i 1 "$fast_disk" || return
 	take_out_disk "$group" "$fast_disk"
