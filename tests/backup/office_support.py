@@ -110,13 +110,16 @@ class Office(Pair):
         assert ended.value.code == code, out.getvalue() + err.getvalue()
         return out.getvalue(), err.getvalue()
 
-    def alarms(self, *, leads=False, later=0):
+    def alarms(self, **options):
+        return [(one.code, one.cause) for one in self.answer(**options).problems]
+
+    def answer(self, *, leads=False, later=0):
         """What the probe answers. `leads`: to the leading supervisor."""
         remote = SimpleNamespace(config=load(self.path), transport=self)
         question = Question(
             remote, self.facts(), time.time() + later, may_repair=leads, journal=mock.Mock() if leads else None
         )
-        return [(one.code, one.cause) for one in anyio.run(PROBES[0].ask, question).problems]
+        return anyio.run(PROBES[0].ask, question)
 
     def restore(self, show=lambda _: None):
         config = load(self.path)

@@ -81,6 +81,7 @@ def test_disks_take_turns_beside_a_server_and_rebuild_the_pair(tmp_path):
         assert odd["at"] > even["at"]
         assert [len(old.type(f"backups list{place}")["backups"]) for place in ("", " --place usb")] == [1, 2]
         assert old.alarms() == []
+        assert any(one.startswith("the last backup to usb was made 2 h") for one in old.answer(later=7300).activities)
         assert old.alarms(later=3 * DAY) == [("backup-old", "")] * 2
         assert not [text for text in old.visible if "another-horse-8" in text]
         assert f"--to {old.second.name}" in str(old.type("backups restore described/diary --place usb", code=4))

@@ -468,6 +468,18 @@ def test_versions_that_reach_further_than_asked_name_what_was_asked(page: Opened
     assert "Used 1.0 GiB of 4.0 GiB" in text_of(page, ".plots")
 
 
+def test_the_fullest_quota_comes_first(page: Opened) -> None:
+    uses = [("share", "<b>free</b>", 5 << 30, 0), ("user", "anna", 9 << 30, 10 << 30)]
+    page.see(
+        figures={"quotas": [dict(zip(("kind", "name", "used_bytes", "limit_bytes"), one, strict=True)) for one in uses]}
+    )
+    page.until("Quotas")
+    assert (
+        " ".join(text_of(page, ".quotas ul").split())
+        == "user anna 9.0 GiB of 10.0 GiB share <b>free</b> 5.0 GiB of no limit"
+    )
+
+
 def test_a_failed_drill_is_something_to_do(page: Opened) -> None:
     facts, drill = facts_of(page.config), DrillRecord(int(START), DrillResult.FAILED, ONE, OTHER, None, "it hung")
     facts = facts.with_node(evolve(facts.node(OTHER), records=RecordsOnNode(drill=drill)))
