@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import gzip
 import io
 import tempfile
 import zipapp
@@ -25,7 +26,7 @@ SOURCES = (
 MAIN = "import importlib, sys\nimportlib.import_module(sys.argv[1]).main(*sys.argv[2:])\n"
 START = """\
 file=$(mktemp /dev/shm/orchestrate.XXXXXX) && exec 3<"$file" 4>"$file" && rm "$file" || exit
-printf %s "$1" | base64 -d >&4 && shift && exec python3 -IS -X utf8 /proc/self/fd/3 "$@" 4>&-
+printf %s "$1" | base64 -d | gzip -d >&4 && shift && exec python3 -IS -X utf8 /proc/self/fd/3 "$@" 4>&-
 """
 """The program lies in memory and has no name, so it needs no room on a disk, and nothing stays behind."""
 
@@ -39,8 +40,10 @@ def _archive() -> bytes:
             copy.parent.mkdir(parents=True, exist_ok=True)
             copy.write_bytes(source.read_bytes())
         Path(folder, "__main__.py").write_text(MAIN)
-        zipapp.create_archive(folder, packed, compressed=True)
-    return packed.getvalue()
+        zipapp.create_archive(folder, packed)
+    return gzip.compress(
+        packed.getvalue()
+    )  # a zip file compresses each module alone, and would not fit into an argument
 
 
 def node_program_argv(module: str, *words: str) -> tuple[str, ...]:

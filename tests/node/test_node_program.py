@@ -18,7 +18,8 @@ ABOUT_SINGLE_FILES = ("lookup", "comparison", "file_job", "file_calls", "holders
 def test_a_module_needs_only_the_program_and_an_old_python(path):
     needs_3_9 = path.stem in ABOUT_SINGLE_FILES or "contents" in path.parts
     tree = ast.parse(path.read_text(), feature_version=(3, 9 if needs_3_9 else 7))
-    imported = {one.module for one in ast.walk(tree) if isinstance(one, ast.ImportFrom)}
+    sources = [one for one in ast.walk(tree) if isinstance(one, ast.ImportFrom)]
+    imported = {one.module for one in sources if f"{one.module}.{one.names[0].name}" not in MODULES}
     imported |= {name.name for one in ast.walk(tree) if isinstance(one, ast.Import) for name in one.names}
     assert {one for one in imported if one.partition(".")[0] not in sys.stdlib_module_names} <= MODULES
 
