@@ -134,13 +134,13 @@ class SectionBuilder:
                 )
                 found[meant] = _merge_tables(value, found[meant]) if meant in found else value
                 self.places.add_key_alias((*at, key), (*at, meant))
-            elif owners:
-                self.record_mistake(
-                    (*at, key), f"unknown {_word_for_section_or_key(kind)}. It belongs to {' or '.join(owners)}"
-                )
             elif {"read", "write"} <= set(known) and key in WORDS_FOR_WHO_HAS_ACCESS:
                 self.record_mistake(
                     (*at, key), 'unknown key. Say who has access with read = ["..."] and write = ["..."]'
+                )
+            elif owners:
+                self.record_mistake(
+                    (*at, key), f"unknown {_word_for_section_or_key(kind)}. It belongs to {' or '.join(owners)}"
                 )
             elif typing.get_origin(known.get("options")) is dict:
                 self.record_mistake((*at, key), f"unknown key. {_advice_for_option(kind, key)}")

@@ -19,8 +19,8 @@ from tests.bench.progress import Progress, table
 from tests.bench.working_day import FLUSHING, PAIR, SPEC, Desk, Load, Result
 from tests.lab import working_day_support as day
 from tests.lab.cluster import Cluster, booted
+from tests.lab.growing_office_support import write_key
 from tests.lab.task_pages import type_well
-from tests.lab.test_more_disks import write_key
 from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, PLAIN_DISK, Server
 
 LAYOUT_SECONDS = 600

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import contextmanager
 
 from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT
 from tests.lab import working_day_support as day
-from tests.lab.cluster import booted
+from tests.lab.cluster import N1, N2, booted
 from tests.lab.office import Writer
 
 SPEC = LabSpec(flavour="full", memory=1200, disk=1024, disks=3, client=True)
@@ -28,3 +29,10 @@ def office(folder, layout):
 def typed(pair, line):
     print(said := day.type_and_succeed(pair, line))
     return said
+
+
+def write_key(pair, key, value):
+    """For both nodes, in [prepare]. None removes it."""
+    text = re.sub(rf"(?m)^{key}\..*\n", "", pair.at.read_text())
+    lines = "".join(f"{key}.{node} = {value}\n" for node in (N1, N2) if value)
+    pair.at.write_text(text.replace("[prepare]\n", f"[prepare]\n{lines}"))

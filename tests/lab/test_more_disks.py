@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
 
 from tests.lab import working_day_support as day
 from tests.lab.cluster import DISK, N1, N2
-from tests.lab.growing_office_support import SPEC, office, typed
+from tests.lab.growing_office_support import SPEC, office, typed, write_key
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
 from tests.lab.versions_support import serving
@@ -23,13 +21,6 @@ SHARE = "/srv/files/files"
 def served(request, tmp_path_factory):
     with office(tmp_path_factory.mktemp("disks"), request.param) as made:
         yield made
-
-
-def write_key(pair, key, value):
-    """For both nodes, in [prepare]. None removes it."""
-    text = re.sub(rf"(?m)^{key}\..*\n", "", pair.at.read_text())
-    lines = "".join(f"{key}.{node} = {value}\n" for node in (N1, N2) if value)
-    pair.at.write_text(text.replace("[prepare]\n", f"[prepare]\n{lines}"))
 
 
 def size_mib(pair):

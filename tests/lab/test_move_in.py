@@ -5,7 +5,7 @@ import pytest
 from tests.lab import working_day_support as day
 from tests.lab.growing_office_support import office, typed
 from tests.lab.versions_support import serving
-from tests.users.test_apple_double import FINDER_INFO, apple_double
+from tests.users.apple_double_support import FINDER_INFO, apple_double
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 

@@ -24,6 +24,7 @@ WEAK_SET_UPS = {
     "handler-missing",
     "mount-top-open",
     "mounted-sync",
+    "quota-user-unknown",
     "risky-setting",
     "shares-untried",
     "usual-clients-refused",

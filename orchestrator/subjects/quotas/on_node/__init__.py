@@ -1,1 +1,1 @@
-"""Runs on a node that has the mount, as root. It needs only Python 3.7."""
+"""Runs on a node that has the mount, as root. It needs Python 3.9."""
