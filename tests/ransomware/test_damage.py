@@ -64,6 +64,18 @@ def test_an_attack_is_noticed_soon_and_only_its_files_come_back(office, attack, 
     assert office.contents() == wanted
 
 
+@pytest.mark.parametrize("attack", [overwrite, overwrite_and_rename, replace])
+def test_a_version_from_the_middle_of_an_attack_brings_no_damage_back(office, attack):
+    names = office.fill()
+    wanted = office.contents()
+    for name in names[:20]:
+        attack(office, name)
+        if name == names[9]:
+            office.take()
+    undo(office, incident_of(office))
+    assert office.contents() == wanted
+
+
 def test_files_of_no_known_format_count_if_they_are_renamed(office):
     assert attack_until_stopped(office, overwrite_and_rename, office.fill(kinds=[".bin"])) <= 25
 

@@ -9,6 +9,7 @@ import stat
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
+from itertools import chain
 from pathlib import Path
 
 from attrs import Factory, define
@@ -142,7 +143,11 @@ class Undo:
         if earlier and earlier[0] not in having and touched_at - earlier[0] > 300:
             return None
         untouched = (at for at, found in having.items() if found.st_ctime < touched_at - REPORT_DELAY_SECONDS)
-        return next(untouched, next(iter(having), None))
+        readable = (
+            at for at in having if (sample := read_sample(self._old_top(at), path)) is None or sample.is_ordered
+        )
+        oldest = (at for at in earlier[:2][-1:] if at in having)  # otherwise the attack has made that file
+        return next(chain(untouched, readable, oldest), None)
 
     def _plan_file(self, path: str, at: int, moved_to: str | None, new: NewFiles, stopped_at: float) -> None:
         before, now = read_sample(self._old_top(at), path), _status(self.top, path)
