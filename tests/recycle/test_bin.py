@@ -6,7 +6,9 @@ import time
 import pytest
 
 from orchestrator.subjects.recycle import bin as recycle
-from orchestrator.subjects.recycle import on_node
+from orchestrator.subjects.recycle import keeper, on_node
+from orchestrator.subjects.versions.section import VersionsSection
+from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the bin belongs to root and the shares' group")
 
@@ -116,3 +118,23 @@ def test_only_the_owner_who_is_short_of_room_loses_files_and_the_oldest_first(mo
             os.chown(mount / ".orchestrate/bin/files/others", 4321, -1)
     recycle.empty_bin(str(mount), 0, {1234: 1})
     assert left_in_bin(mount) == ["files", "files/newer", "files/others"]
+
+
+def test_the_bin_gives_way_again_to_an_owner_who_fills_the_room_at_once(mount, monkeypatch):
+    for module in (recycle, keeper):
+        monkeypatch.setattr(module, "missing_bytes", lambda *_: 0)
+    monkeypatch.setattr(keeper, "missing_in_quotas", lambda _: {1234: 1})
+    monkeypatch.setattr(keeper, "mount_points", lambda: {str(mount)})
+    bins = keeper.BinKeeper(GuardSettings(VersionsSection(), {}, (VersionedMount("files", str(mount)),)))
+
+    def files_after_turn(deletions):
+        bins.turn(deletions, is_clock_doubted=False)
+        bins.work.wait(10)
+        assert not bins.work.failure
+        return len(left_in_bin(mount))
+
+    for name in "ab":
+        delete(mount, name)
+    assert [files_after_turn(2) for _ in range(3)] == [1, 0, 0]
+    delete(mount, "c")
+    assert (files_after_turn(2), files_after_turn(3)) == (1, 0), "an empty bin is searched again only after a deletion"

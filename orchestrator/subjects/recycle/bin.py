@@ -133,11 +133,14 @@ def missing_in_quotas(mount: str) -> dict[int, float]:
     return {uid: one.used - (1 - ENOUGH_SHARE) * one.limit for uid, one in short.items()}
 
 
-def empty_bin(mount: str, deleted_before: float, missing_by_owner: Mapping[int, float] = MappingProxyType({})) -> None:
-    """Remove what is older, and then the oldest files while the file system, or their owner, is short of room."""
+def empty_bin(
+    mount: str, deleted_before: float, missing_by_owner: Mapping[int, float] = MappingProxyType({})
+) -> set[int]:
+    """Remove what is older, and then the oldest files while the file system, or their owner, is short of room. Returns
+    the owners who still are, and have nothing left in the bin."""
     with open_bin(mount) as top:
         if top is None:
-            return
+            return set(missing_by_owner)
         lacking = missing_bytes(mount, ENOUGH_SHARE) if missing_bytes(mount, LOW_SHARE) > 0 else 0
         owner_lacks = defaultdict(float, missing_by_owner)
         for file in sorted(_files_in(top, (), below=True)):
@@ -145,6 +148,7 @@ def empty_bin(mount: str, deleted_before: float, missing_by_owner: Mapping[int, 
                 _remove(top, file.names)
                 lacking -= file.size
                 owner_lacks[file.owner] -= file.size
+    return {owner for owner, lacks in owner_lacks.items() if lacks > 0}
 
 
 def _remove(top: int, names: Names) -> None:

@@ -23,7 +23,9 @@ class BinKeeper:
     settings: GuardSettings
     work: BackgroundWork = Factory(lambda: BackgroundWork(60))
     _searched_at: dict[str, float] = Factory(dict)
-    _searched_for: dict[str, object] = Factory(dict)
+    _deletions: int = 0
+    _without_files: dict[str, set[int]] = Factory(dict)
+    """By mount, the owners for whom another search would find nothing."""
 
     def turn(self, deletions: int, *, is_clock_doubted: bool) -> None:
         """Call this every few seconds. `deletions`: how many files the clients of this node have deleted so far."""
@@ -31,17 +33,21 @@ class BinKeeper:
 
     def _keep(self, deletions: int, *, is_clock_doubted: bool) -> None:
         days, mounted = self.settings.rules.recycle_days, mount_points()
+        if deletions != self._deletions:
+            self._deletions = deletions
+            self._without_files.clear()
         for mount in (one.real_path for one in self.settings.mounts):
             if mount not in mounted:
                 self._searched_at.pop(mount, None)
+                self._without_files.pop(mount, None)
                 continue
             if days and mount not in self._searched_at:
                 make_bin(mount)
             # a node that has just taken over has better things to do than that search
             is_due = time.monotonic() - self._searched_at.setdefault(mount, time.monotonic()) > EXPIRY_SECONDS
             missing = missing_in_quotas(mount)
-            may_free_quota = missing and self._searched_for.get(mount) != (set(missing), deletions)
+            may_free_quota = missing.keys() - self._without_files.get(mount, set())
             if is_due or may_free_quota or missing_bytes(mount, LOW_SHARE) > 0:
-                empty_bin(mount, -math.inf if is_clock_doubted else time.time() - days * 86400, missing)
+                expired_before = -math.inf if is_clock_doubted else time.time() - days * 86400
+                self._without_files[mount] = empty_bin(mount, expired_before, missing)
                 self._searched_at[mount] = time.monotonic()
-            self._searched_for[mount] = set(missing), deletions
