@@ -8,6 +8,7 @@ import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import asdict, dataclass, field
+from pathlib import Path
 
 from orchestrator.subjects.contents.on_node.walk import open_folder
 
@@ -42,7 +43,7 @@ def read_record(mount: str) -> QuotaRecord:
 def changing_record(mount: str) -> Iterator[QuotaRecord]:
     """Yield the record, and store it if it has changed. Other processes wait meanwhile, on GFS2 those of both nodes."""
     with suppress(FileExistsError):
-        os.mkdir(f"{mount}/{FOLDER}", 0o755)  # noqa: PTH102 - as the others
+        Path(mount, FOLDER).mkdir(0o755)
     with ExitStack() as stack:
         folder = open_folder(f"{mount}/{FOLDER}")
         stack.callback(os.close, folder)
