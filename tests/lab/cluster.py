@@ -21,6 +21,7 @@ from fixtures.conformance.lab_stage import DRBD_9, lab_spec
 from fixtures.lab import Lab, LabError, LabSpec
 from fixtures.lab.config import ANY_KERNEL
 from fixtures.lab.logs import keep_machine_logs
+from fixtures.lab.state import State
 from fixtures.lab.system import wait_until
 
 N1, N2 = "linux-nas01", "linux-nas02"
@@ -47,7 +48,7 @@ WATCHED = "[ ! -e /run/orchestrate/watching ] || flock -n /run/orchestrate/watch
 
 def write_ssh_config(lab: Lab, home: Path, first: str, second: str) -> None:
     """Have `ssh FIRST` and `ssh SECOND` log in to the nodes, as a user with this home folder."""
-    folder = lab.config_path.parent
+    folder, user = lab.config_path.parent, State.load(lab.layout).spec.user
     (home / ".ssh").mkdir()
     (home / ".ssh/config").write_text(
         f"Host {first}\n"
@@ -55,7 +56,7 @@ def write_ssh_config(lab: Lab, home: Path, first: str, second: str) -> None:
         f"Host {second}\n"
         "  HostName 10.99.0.12\n"
         f"Host {first} {second}\n"
-        "  User root\n"
+        f"  User {user}\n"
         f"  IdentityFile {folder}/key\n"
         f"  UserKnownHostsFile {folder}/known_hosts\n"
         f"  ProxyCommand {folder}/proxy %h %p\n"

@@ -36,3 +36,12 @@ def write_key(pair, key, value):
     text = re.sub(rf"(?m)^{key}\..*\n", "", pair.at.read_text())
     lines = "".join(f"{key}.{node} = {value}\n" for node in (N1, N2) if value)
     pair.at.write_text(text.replace("[prepare]\n", f"[prepare]\n{lines}"))
+
+
+def blank_disk(pair, node, number):
+    """Put a new disk of the same size into a node that is off. The first data disk is 1."""
+    image = pair.lab.layout.node(node) / f"disk{number}.img"
+    size = image.stat().st_size
+    with image.open("r+b") as file:
+        file.truncate(0)
+        file.truncate(size)

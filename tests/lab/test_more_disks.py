@@ -6,7 +6,7 @@ import pytest
 
 from tests.lab import working_day_support as day
 from tests.lab.cluster import DISK, N1, N2
-from tests.lab.growing_office_support import SPEC, office, typed, write_key
+from tests.lab.growing_office_support import blank_disk, office, typed, write_key
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
 from tests.lab.versions_support import serving
@@ -80,10 +80,7 @@ def test_a_node_that_has_lost_a_disk_is_copied_again(served, number):
     pair, writer = served
     pair.lab.power_off(N2)
     until(lambda: "Outdated" in pair.sh(N1, "cat /proc/drbd"), "the other node has fenced it", 1)
-    image = next((pair.folder / "lab").glob(f"**/{N2}/disk{number}.img"))
-    with image.open("r+b") as file:
-        file.truncate(0)
-        file.truncate(SPEC.disk << 20)
+    blank_disk(pair, N2, number)
     pair.lab.power_on(N2)
     until(lambda: f"rebuild-pool {N2}" in type_here(pair, "orchestrate status").out, "`status` names the way on")
     assert pair.sh(N2, "ls /dev/pair/r0 2>/dev/null") == "", "no old data is offered to DRBD"

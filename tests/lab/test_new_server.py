@@ -6,7 +6,7 @@ import pytest
 
 from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, N2
-from tests.lab.growing_office_support import SPEC, office, typed
+from tests.lab.growing_office_support import blank_disk, office, typed
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
 
@@ -16,11 +16,8 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 def replace_server(pair, writer, layout):
     pair.lab.power_off(N2)
     until(lambda: "Outdated" in pair.sh(N1, "cat /proc/drbd"), "the other node has fenced it", 1)
-    folder = pair.lab.layout.node(N2)
-    (folder / "cow").unlink()
-    with (folder / "disk1.img").open("r+b") as disk:
-        disk.truncate(0)
-        disk.truncate(SPEC.disk << 20)
+    (pair.lab.layout.node(N2) / "cow").unlink()
+    blank_disk(pair, N2, 1)
     pair.lab.power_on(N2)
     assert type_here(pair, "orchestrate plan").code == 10
     typed(pair, "orchestrate up")

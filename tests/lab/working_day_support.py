@@ -83,12 +83,12 @@ def type_and_succeed(pair: Cluster, line: str) -> str:
     return said.out + said.err
 
 
-def describe_pair(lab: Lab, folder: Path, layout: str) -> Cluster:
+def describe_pair(lab: Lab, folder: Path, layout: str, disk: str = DISK) -> Cluster:
     pair = Cluster(lab, folder, at=folder / "cluster.toml")
     write_ssh_config(lab, folder, "10.99.0.11", "10.99.0.12")
     addresses = " ".join(f"--address {one}" for one in ADDRESSES[layout])
     bmcs = "--bmc 10.99.0.1:6231 --bmc 10.99.0.1:6232 --bmc-user admin --password-stdin"
-    options = f"--{layout} --disk {DISK} {addresses} {bmcs} --alerts nowhere --backup-to nowhere"
+    options = f"--{layout} --disk {disk} {addresses} {bmcs} --alerts nowhere --backup-to nowhere"
     type_and_succeed(pair, f"echo lab | orchestrate init {options} 10.99.0.11 10.99.0.12")
     pair.accept_any_kernel()
     return pair
