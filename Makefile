@@ -148,9 +148,9 @@ search: $(INSTALLED) ## every joint state of two nodes and the orchestrator, to 
 	$(PY) -m fixtures.search.tickets
 	$(PY) -m fixtures.search.planned_stop
 
-crash: $(INSTALLED) ## the orchestrator killed at every step of every golden situation, and of every long job
+crash: $(TOOLS) ## the orchestrator killed at every step of every golden situation, and of every long job
 	$(PY) -m fixtures.search.crash
-	$(PYTEST) -q tests/sim/test_killed_jobs.py tests/sim/test_rolling_jobs.py
+	$(PYTEST) -q tests/sim/test_killed_jobs.py tests/sim/test_rolling_jobs.py tests/lab/test_killed_disk_jobs.py
 
 mutants: $(INSTALLED) ## each guard taken away in turn: a disaster has to be found
 	$(PY) -m fixtures.search.tickets.mutants
