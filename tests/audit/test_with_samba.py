@@ -14,7 +14,7 @@ from orchestrator.subjects.audit.reader import EventReader
 from orchestrator.subjects.flusher.on_node import settings
 from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
 from orchestrator.subjects.ransomware import enforcer, records
-from orchestrator.subjects.versions.places import ROOM_FILE
+from orchestrator.subjects.versions.places import QUOTAS_FILE, ROOM_FILE
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import PACKAGE
 from states.subjects.ransomware.incident import Client
@@ -138,6 +138,20 @@ def test_clients_see_the_room_before_a_stop(pair, tmp_path, monkeypatch):
         "of size 1024. 4321 blocks available"
         in pair.first.run("smbclient //127.0.0.1/described -U anna%the-word -c ls").stdout
     )
+
+
+def test_clients_see_a_smaller_quota_before_a_stop(pair, tmp_path, monkeypatch):
+    node = pair.first
+    node.write(PLACES["FREE_ROOM_PROGRAM"], (PACKAGE / "subjects/versions/free_room.sh").read_text(), 0o755)
+    node.write(str(ROOM_FILE), "4321\n")
+    folder = node.run("testparm -s --section-name described --parameter-name path").stdout.strip()
+    device, anna = node.run(f"stat -c %d {folder}; id -u anna").stdout.split()
+    node.write(str(QUOTAS_FILE), f"{device} user {anna}0 7 7\n{device} user {anna} 9000 1234\n")
+    restrict(pair, tmp_path, monkeypatch, [], limits_room=True)
+    seen = [node.run(f"smbclient //127.0.0.1/described -U {name}%the-word -c ls").stdout for name in ("anna", "bob")]
+    node.run(f"rm {QUOTAS_FILE}")
+    assert "9000 blocks of size 1024. 1234 blocks available" in seen[0]
+    assert "of size 1024. 4321 blocks available" in seen[1]
 
 
 def test_a_silent_client_is_asked_within_a_minute(pair):

@@ -10,11 +10,12 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from attrs import evolve
 
+from orchestrator.subjects.versions.paths import format_time
 from tests.lab import working_day_support as day
 from tests.lab.growing_office_support import office, typed
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
-from tests.lab.versions_support import serving
+from tests.lab.versions_support import listed, serving
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 MIB = 1 << 20
@@ -70,6 +71,7 @@ def test_a_quota_changes_no_right_and_counts_the_older_files(served):
     day.smbclient(pair, evolve(bob, share="home"), [f"put {day.local_file(pair, 10240)} old"])
     assert not as_client(pair, anna, "smbcacls", "old/hers", "--set", "ACL:anna:ALLOWED/0/FULL")
     before = [as_client(pair, anna, "smbcacls", name) for name in ("/", "old", "old/hers")]
+    day.take_version(pair)
     pair.at.write_text(pair.at.read_text() + QUOTAS)
     if "orchestrate move files" in typed(pair, "orchestrate up --apply-config"):
         typed(pair, "orchestrate move files")
@@ -85,6 +87,15 @@ def test_a_quota_changes_no_right_and_counts_the_older_files(served):
     ]
     assert size_and_free_mib(pair, bob) == pytest.approx((SHARE_MIB, SHARE_MIB - 10), abs=1)
     assert size_and_free_mib(pair, evolve(bob, share="home")) == pytest.approx((USER_MIB, USER_MIB - 10), abs=1)
+
+
+def test_files_from_before_the_quota_count_when_they_are_restored(served):
+    pair, _, bob = served
+    typed(pair, f"orchestrate versions restore --yes --at '{format_time(max(listed(pair)))}' team")
+    assert pair.sh(serving(pair), "find /srv/files/team ! -uid 60710") == ""
+    assert "ACCESS_DENIED" in as_client(pair, bob, "smbclient", "-c", "get old/hers back")
+    typed(pair, "orchestrate room --recount")
+    assert size_and_free_mib(pair, bob) == pytest.approx((SHARE_MIB, SHARE_MIB - 10), abs=1)
 
 
 def test_a_new_file_is_its_makers_own(served):

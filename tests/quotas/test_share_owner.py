@@ -3,11 +3,13 @@
 import os
 import stat
 import subprocess
+from pathlib import Path
 
 import pytest
 
 from orchestrator.subjects.contents.on_node.walk import Walk
 from orchestrator.subjects.quotas.on_node import share_owner
+from orchestrator.subjects.quotas.on_node.record import changing_record
 from orchestrator.subjects.shares import top_on_node as acl
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")
@@ -84,3 +86,28 @@ def test_no_link_is_followed_and_folders_pass_their_owner_on(tmp_path, monkeypat
         "share/inner": True,
         "share/inner/file": False,
     }
+
+
+@pytest.mark.parametrize(
+    ("restored", "wanted"),
+    [
+        ("share/inner/file", {"share", "share/inner", "share/inner/file"}),
+        ("share/inner", {"share", "share/inner", "share/inner/file", "share/inner/other"}),
+        ("", {"share", "share/inner", "share/inner/file", "share/inner/other", "share/top"}),
+        ("share/link", {"share"}),
+        ("share/gone/file", {"share"}),
+        ("shared", set()),
+    ],
+)
+def test_what_is_restored_into_a_share_counts_for_its_quota(tmp_path, monkeypatch, capsys, restored, wanted):
+    monkeypatch.setattr(os.path, "ismount", lambda _: True)
+    for folder in ("share/inner", "shared"):
+        (tmp_path / folder).mkdir(parents=True)
+    for name in ("share/inner/file", "share/inner/other", "share/top", "shared/file"):
+        (tmp_path / name).write_text("")
+    (tmp_path / "share/link").symlink_to("../shared")
+    with changing_record(str(tmp_path)) as record:
+        record.owners, record.ready = {"share": SHARE}, ["share"]
+    share_owner.join_quotas(str(tmp_path), [Path(restored).parts])
+    given = {str(one.relative_to(tmp_path)) for one in tmp_path.rglob("*") if one.lstat().st_uid == SHARE}
+    assert (given, capsys.readouterr().out) == (wanted, "")

@@ -124,6 +124,7 @@ def test_the_bin_gives_way_again_to_an_owner_who_fills_the_room_at_once(mount, m
     for module in (recycle, keeper):
         monkeypatch.setattr(module, "missing_bytes", lambda *_: 0)
     monkeypatch.setattr(keeper, "missing_in_quotas", lambda _: {1234: 1})
+    monkeypatch.setattr(keeper, "quotas_in_force", lambda _: {})
     monkeypatch.setattr(keeper, "mount_points", lambda: {str(mount)})
     bins = keeper.BinKeeper(GuardSettings(VersionsSection(), {}, (VersionedMount("files", str(mount)),)))
 

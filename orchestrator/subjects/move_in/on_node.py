@@ -24,11 +24,11 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import IO, Any
 
-from orchestrator.subjects.contents.on_node.walk import Walk, open_path
+from orchestrator.subjects.contents.on_node.walk import open_path
 from orchestrator.subjects.move_in import apple_double
 from orchestrator.subjects.placing.file_rights import read_rights, set_rights
 from orchestrator.subjects.quotas.on_node.record import SHARE_OWNERS
-from orchestrator.subjects.quotas.on_node.share_owner import give_tree
+from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
 
 OLD_SYSTEMS_OWN = (
     *("@eaDir", "@tmp", "#recycle", "#snapshot"),  # Synology
@@ -90,8 +90,7 @@ def copy(
             counts["copied"] = max(counts["copied"] - counts["converted"], 0)
         if code == 0:
             counts["deleted"] = _delete_what_is_gone(file, earlier, listed)
-    if os.fstat(top).st_uid in SHARE_OWNERS:
-        give_tree(Walk(mount, ()), names, os.fstat(top).st_uid)
+    join_quotas(mount, [true_names])
     subprocess.run(["sync", "-f", mount], check=True)
     if code not in (0, VANISHED, PARTIAL) or not counts["found"]:
         sys.exit("\n".join(errors) or f"rsync has ended with {code}")

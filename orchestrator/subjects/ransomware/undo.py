@@ -15,6 +15,7 @@ from pathlib import Path
 from attrs import Factory, define
 
 from orchestrator.subjects.placing.on_node import opened
+from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
 from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.compare import find_damage
 from orchestrator.subjects.ransomware.samples import NewFiles, read_sample
@@ -198,6 +199,7 @@ class Undo:
         for path, why in sorted(self.kept.items()):
             changes.add(KEPT, tuple(path.split("/")), why)
         if writes:
+            join_quotas(str(self.top), (path.split("/") for path in self.sources))
             run("sync", "-f", str(self.top))  # first, because only the plan finds a file that a power cut has torn
             if FAILED not in changes.counts and self._unfinished_file.exists():
                 self._unfinished_file.unlink()

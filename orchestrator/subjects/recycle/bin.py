@@ -16,8 +16,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from orchestrator.subjects.placing.on_node import opened, rename_without_replacing
-from orchestrator.subjects.quotas.on_node.kernel import KernelQuotas
-from orchestrator.subjects.quotas.on_node.record import read_record
+from orchestrator.subjects.quotas.on_node.kernel import Quota
 from orchestrator.subjects.shares.section import BIN_NAMES, SHARES_GID, STATE_FOLDER
 from orchestrator.subjects.versions.copy_back import folder_at, status_of
 
@@ -125,11 +124,9 @@ def missing_bytes(mount: str, wanted_share: float) -> float:
     return (wanted_share * room.f_blocks - room.f_bavail) * room.f_frsize
 
 
-def missing_in_quotas(mount: str) -> dict[int, float]:
+def missing_in_quotas(quotas: Mapping[int, Quota]) -> dict[int, float]:
     """Return how much has to be freed for each owner whose quota is short of room. A file in the bin still counts."""
-    kernel = KernelQuotas.of_mount(mount)
-    quotas = {uid: kernel.read(uid) for uid in read_record(mount).limited} if kernel.are_enforced else {}
-    short = {uid: one for uid, one in quotas.items() if one.limit and one.used > (1 - LOW_SHARE) * one.limit}
+    short = {uid: one for uid, one in quotas.items() if one.used > (1 - LOW_SHARE) * one.limit}
     return {uid: one.used - (1 - ENOUGH_SHARE) * one.limit for uid, one in short.items()}
 
 

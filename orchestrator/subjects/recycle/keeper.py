@@ -1,4 +1,4 @@
-"""The part of a node's guard that makes the recycle bins, and empties them."""
+"""The part of a node's guard that makes the recycle bins, and empties them by age, room and quotas."""
 
 from __future__ import annotations
 
@@ -7,10 +7,12 @@ import time
 
 from attrs import Factory, define
 
+from orchestrator.subjects.quotas.on_node.in_force import lines_for_free_room, quotas_in_force
 from orchestrator.subjects.recycle.bin import LOW_SHARE, empty_bin, make_bin, missing_bytes, missing_in_quotas
 from orchestrator.subjects.versions.background import BackgroundWork
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.store import mount_points
+from orchestrator.subjects.versions.writers import show_quotas
 
 EXPIRY_SECONDS = 6 * 3600.0
 """Between two searches for old files. Each reads the whole bin."""
@@ -36,7 +38,10 @@ class BinKeeper:
         if deletions != self._deletions:
             self._deletions = deletions
             self._without_files.clear()
-        for mount in (one.real_path for one in self.settings.mounts):
+        mounts = [one.real_path for one in self.settings.mounts]
+        quotas = {mount: quotas_in_force(mount) for mount in mounts if mount in mounted}
+        show_quotas("".join(lines_for_free_room(mount, found) for mount, found in quotas.items()))
+        for mount in mounts:
             if mount not in mounted:
                 self._searched_at.pop(mount, None)
                 self._without_files.pop(mount, None)
@@ -45,7 +50,7 @@ class BinKeeper:
                 make_bin(mount)
             # a node that has just taken over has better things to do than that search
             is_due = time.monotonic() - self._searched_at.setdefault(mount, time.monotonic()) > EXPIRY_SECONDS
-            missing = missing_in_quotas(mount)
+            missing = missing_in_quotas(quotas[mount])
             may_free_quota = missing.keys() - self._without_files.get(mount, set())
             if is_due or may_free_quota or missing_bytes(mount, LOW_SHARE) > 0:
                 expired_before = -math.inf if is_clock_doubted else time.time() - days * 86400

@@ -18,6 +18,7 @@ from attrs import define
 
 from orchestrator.subjects.clients.holders import FileHolders
 from orchestrator.subjects.placing.on_node import opened
+from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
 from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.records import read_incidents, read_mass_changes
 from orchestrator.subjects.versions import covers, hiding, places, writers
@@ -109,6 +110,7 @@ class Commands:
             copier.began_at = min(kept_at or copier.began_at, copier.began_at)
             changes = copier.run(tuple(source), tuple(target))
         if writes:
+            join_quotas(path, [target])
             run("sync", "-f", path)
         return changes_to_json(changes)
 
@@ -135,7 +137,13 @@ class Commands:
         """Let all clients write, and remove the records of the guard, which has ended. The audit log stays."""
         for folder in filter(Path.exists, records.lock_out_folders()):
             shutil.rmtree(folder)
-        for path in (places.GAVE_WAY_FILE, places.READINGS_FILE, places.ROOM_FILE, Path(PLACES["FREE_ROOM_PROGRAM"])):
+        for path in (
+            places.GAVE_WAY_FILE,
+            places.READINGS_FILE,
+            places.ROOM_FILE,
+            places.QUOTAS_FILE,
+            Path(PLACES["FREE_ROOM_PROGRAM"]),
+        ):
             path.unlink(missing_ok=True)
         self.let_writes_go_on()
 

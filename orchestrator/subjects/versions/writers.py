@@ -67,6 +67,12 @@ def install_free_room_program() -> None:
     program.chmod(0o755)
 
 
+def show_quotas(lines: str) -> None:
+    """Note the quotas for the program that tells Samba the room."""
+    if (read_note(places.QUOTAS_FILE) or "") != lines.strip():
+        replace_file(places.QUOTAS_FILE, lines)
+
+
 def show_room(writable_bytes: int) -> None:
     """Note how much clients can write before they are stopped. smbd reads that as the client's user."""
     if read_note(places.ROOM_FILE) != str(writable_bytes // 1024):

@@ -39,6 +39,7 @@ from orchestrator.subjects.placing.on_node import (
     read_range,
     rename_without_replacing,
 )
+from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
 
 STAGING_FOLDER, TREE = "fetched", "tree"
 READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
@@ -87,6 +88,7 @@ class FileRestore(NodeJob):
         placer = TreeMover(request)
         with opened(str(staging / TREE), OPEN_FOLDER) as tree:
             placer.run(tree, top)
+        join_quotas(request["mount"], [request["target"]])
         run_tool("sync", "-f", str(staging))
         changes = placer.changes
         for path, why in too_long.items():

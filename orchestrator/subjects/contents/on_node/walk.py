@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import os
 import resource
 import stat
@@ -58,17 +59,18 @@ def _in_order_of_disk(entries: Iterator[os.DirEntry[str]]) -> Iterator[os.DirEnt
 
 
 class Walk:
-    """A walk in the file system at `top`. It prints its progress, follows no link, and enters no other file system.
-    `hidden`: folders at the top that are left out. `unread`: the first paths that could not be read, each with why."""
+    """A walk in the file system at `top`. It follows no link, and enters no other file system. Unless
+    `is_silent`, it prints its progress. `hidden`: folders at the top that are left out.
+    `unread`: the first paths that could not be read, each with why."""
 
-    def __init__(self, top: str, hidden: Collection[str]) -> None:
+    def __init__(self, top: str, hidden: Collection[str], *, is_silent: bool = False) -> None:
         """Reads no folder yet."""
         self.top, self._hidden = top, hidden
         self.unread: list[tuple[str, str]] = []
         self.seen = 0
         room = os.statvfs(top)
         self._total, self._device = room.f_files - room.f_ffree, os.stat(top).st_dev  # noqa: PTH116 - as the others
-        self._next_progress = 0.0
+        self._next_progress = math.inf if is_silent else 0.0
         most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # a descriptor for each level
 
