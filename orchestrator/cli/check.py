@@ -195,7 +195,7 @@ def _fence_agent_findings(
                 (*CHECK, "--test-fencing") if written else APPLY_CONFIG,
             ),
         )
-    elif took + FENCE_DELAY_MARGIN_SECONDS > config.corosync.fence_delay and config.filesystem:
+    elif took + FENCE_DELAY_MARGIN_SECONDS > config.corosync.fence_delay and config.has_gfs2:
         yield Problem(
             AGENT_SLOW,
             shooter,

@@ -366,7 +366,7 @@ def status_to_json(
         "served": told,
         "nodes": nodes,
         "resources": resources,
-        **(moving if config.service else {}),
+        **(moving if config.has_services else {}),
         **(ready if config.above_drbd else {}),
         **addresses_to_json(config, facts),
         "supervisor": {"watches": watching.watched, "same_file": watching.same_file},

@@ -170,7 +170,7 @@ def apply_service_defaults(config: Config) -> Config:
     """Fill in the defaults that services imply: a service's resource has one Primary, and a node without a fence agent
     is switched off by hand."""
     used = {one.resource for one in config.service.values() if "primaries" not in config.given.get(one.resource, ())}
-    if not config.service or config.filesystem:
+    if not config.has_services or config.has_gfs2:
         return config
     return evolve(
         config,

@@ -30,19 +30,19 @@ def options_for_shares(config: Config, name: str) -> tuple[str, ...]:
     shares = config.shares_in(name).values()
     if config.samba.clustering == "none":
         return ()
-    rights = ("acl",) if name not in config.service and any(one.is_managed for one in shares) else ()
+    rights = ("acl",) if config.has_gfs2 and any(one.is_managed for one in shares) else ()
     if not any(one.sync for one in shares):
         return rights
     if not config.samba.sync_names:
         return *rights, COMMIT_EACH_SECOND
-    return *rights, "dirsync" if name in config.service else "sync"
+    return *rights, "sync" if config.has_gfs2 else "dirsync"
 
 
 def options_for_quotas(config: Config, name: str) -> tuple[str, ...]:
     """Return the mount options that make a service or a file system enforce its quotas."""
     if not config.has_quotas(name):
         return ()
-    return ("usrquota",) if name in config.service else ("quota=on", "quota_quantum=10", "suiddir")
+    return ("quota=on", "quota_quantum=10", "suiddir") if config.has_gfs2 else ("usrquota",)
 
 
 def needs_write_through(config: Config, name: str) -> bool:

@@ -66,7 +66,7 @@ def _is_samba_ours(config: Config) -> bool:
 
 def _common_locks(config: Config) -> Iterator[AssumedDefault]:
     options = {option for one in config.filesystem.values() for option in one.options.split(",")}
-    both_serve = bool(config.filesystem) and len(set(config.samba.serve_on)) != 1
+    both_serve = config.has_gfs2 and len(set(config.samba.serve_on)) != 1
     if both_serve and not config.samba.clustering and options.isdisjoint(NO_CTDB_LOCK):
         yield AssumedDefault(Safeguard.COMMON_LOCKS)
 
@@ -92,7 +92,7 @@ def _exports(config: Config) -> Iterator[AssumedDefault]:
     """Only on GFS2 can the locks of NFS 3 crash a node."""
     unsaid = (name for name, one in config.export.items() if checks_subtree(one.option_list) is None)
     yield from (AssumedDefault(Safeguard.SUBTREE_CHECK, name) for name in unsaid)
-    if config.filesystem and config.export and config.nfs.version3 is None:
+    if config.has_gfs2 and config.export and config.nfs.version3 is None:
         yield AssumedDefault(Safeguard.ONLY_NFS4)
 
 

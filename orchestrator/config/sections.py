@@ -381,7 +381,7 @@ class Config:
     def tie_breaker_node(self, resource: str) -> str:
         """The node without storage that votes in this resource's quorum; "" if none does. With a file system the nodes'
         definitions decide, because corosync has a quorum of its own."""
-        if self.filesystem or resource in self.found:
+        if self.has_gfs2 or resource in self.found:
             return next((name for name in self.quorum_only_nodes if name in self.found.get(resource, {})), "")
         return next(iter(self.quorum_only_nodes), "")
 
@@ -471,7 +471,7 @@ class Config:
         """Protocols and ports on which each node has to accept the other one. The first resource also has those of the
         cluster."""
         found = [("tcp", self.resource_placement(resource, self.storage_nodes[0]).port)]
-        if self.filesystem and resource == next(iter(self.resource)):
+        if self.has_gfs2 and resource == next(iter(self.resource)):
             found += [("udp", self.corosync.port), ("tcp", DLM_PORT)]
             if self.cluster.uses_cman:
                 found.append(("udp", self.corosync.port - 1))  # cman sends from it
@@ -542,7 +542,7 @@ class Config:
         if all(fence is not None and fence.is_automatic for fence in fences):
             return AGENTS
         voted = (self.tie_breaker_node(name) and self.no_quorum_policy(name) == IO_ERROR for name in self.resource)
-        return QUORUM if self.service and all(voted) else BY_HAND
+        return QUORUM if self.has_services and all(voted) else BY_HAND
 
     def has_fence_agent(self, node: str) -> bool:
         """Whether a program can switch this node off and on again. False with cman, whose `fence_node` does only what
@@ -592,6 +592,21 @@ class Config:
         return has_several and not next(iter(self.resource.values())).size
 
     @property
+    def has_gfs2(self) -> bool:
+        """Whether this is the layout in which both nodes serve."""
+        return bool(self.filesystem)
+
+    @property
+    def has_services(self) -> bool:
+        """Whether this is the layout in which one node serves."""
+        return bool(self.service)
+
+    @property
+    def service_units(self) -> list[str]:
+        """The units of all services."""
+        return [unit for one in self.service.values() for unit in one.units]
+
+    @property
     def above_drbd(self) -> dict[str, ServiceSection | FilesystemSection]:
         """The services, or the GFS2 file systems, by their names. Empty for a cluster that is DRBD only."""
         return {**self.service, **self.filesystem}
@@ -600,6 +615,22 @@ class Config:
     def mounts(self) -> dict[str, str]:
         """The mount point of each service and file system that has one, by its name."""
         return {name: one.mount for name, one in self.above_drbd.items() if one.mount}
+
+    def mounts_on(self, resource: str) -> dict[str, str]:
+        """Those of `mounts` that lie on this resource."""
+        return {name: mount for name, mount in self.mounts.items() if self.above_drbd[name].resource == resource}
+
+    def logical_volume_of(self, name: str) -> str:
+        """GROUP/VOLUME of a service or a file system; "" if its mount lies directly on DRBD."""
+        if service := self.service.get(name):
+            return f"{service.vg}/{service.lv}" if service.lv else ""
+        return "/".join(self.lvm_group_and_volume(name))
+
+    def device_of(self, name: str, node: str) -> str:
+        """The device that a service or a file system mounts."""
+        if service := self.service.get(name):
+            return service.device_to_mount(self.minor_of(service.resource, node))
+        return self.lvm_device(name)
 
     def mount_of(self, served: ServedFolder) -> str:
         """The mount that has a share or an export; "" if cluster.toml has no such place."""
@@ -677,8 +708,8 @@ class Config:
 
     def build_layer_stack(self) -> LayerStack | None:
         """The layers above DRBD; None where neither a file system nor a service is asked for."""
-        if not self.filesystem:
-            return service_layer_stack(self) if self.service else None
+        if not self.has_gfs2:
+            return service_layer_stack(self) if self.has_services else None
         volumes = tuple(
             FileSystemSpec(
                 name,
@@ -724,7 +755,7 @@ class Config:
     def wanted_resource_state(self, name: str) -> WantedResource:
         """One resource in the form that `states` works with."""
         section = self.resource[name]
-        locks = STACKS[self.cluster.profile].before_promote if self.filesystem else ()
+        locks = STACKS[self.cluster.profile].before_promote if self.has_gfs2 else ()
         mine = name not in self.found or bool(self.filesystem or self.service)
         found = service_of_resource(self, name)
         first = found[1].prefer if found is not None else ""
@@ -742,7 +773,7 @@ class Config:
             section.primaries,
             section.skip_initial_sync,
             drbd_net_settings(section),
-            fencing=FREEZE if ticketed or (self.arbiter.has_handler and self.filesystem) else "dont-care",
+            fencing=FREEZE if ticketed or (self.arbiter.has_handler and self.has_gfs2) else "dont-care",
             arbiter=self.arbiter if ticketed else NO_ARBITER,
             accept_no_fencing=self.cluster.accept_no_fencing,
             accept_auto_discard=section.accept_auto_discard,
@@ -752,7 +783,7 @@ class Config:
             repairs=bool(self.filesystem),
             as_found=name in self.found,
             prefers_first=bool(first),
-            unused_fence=not (self.filesystem or self.service)
+            unused_fence=not (self.has_gfs2 or self.has_services)
             and any(node.fence is not None for node in self.node.values()),
             tie_breaker=self.tie_breaker_node(name),
             on_no_quorum=self.no_quorum_policy(name),

@@ -34,7 +34,7 @@ def missing_fencing_warnings(config: Config) -> list[str]:
     already. Each has the form `key: what is wrong. What to do`."""
     if config.cluster.accept_no_fencing:
         return []
-    if config.filesystem and not config.arbiter.has_handler:
+    if config.has_gfs2 and not config.arbiter.has_handler:
         return [
             f"node.{name}: `plan` and `up` will refuse to start a file system without fencing. Write a "
             f"[node.{name}.fence]"
@@ -45,7 +45,7 @@ def missing_fencing_warnings(config: Config) -> list[str]:
         f"resource.{name}: `plan` and `up` will refuse two Primaries without fencing (rule dual-primary-gate). Write "
         "primaries = 1"
         for name, section in config.resource.items()
-        if section.primaries == 2 and name not in config.resources_without_disk_keys and not config.filesystem
+        if section.primaries == 2 and name not in config.resources_without_disk_keys and not config.has_gfs2
     ]
 
 

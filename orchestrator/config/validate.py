@@ -27,7 +27,7 @@ def three_copies_problems(config: Config) -> Iterator[str]:
     """Every mistake as `key: what was expected`."""
     nodes, as_found = (
         len(config.storage_nodes),
-        not config.filesystem and len(config.resources_without_disk_keys) == len(config.resource) > 0,
+        not config.has_gfs2 and len(config.resources_without_disk_keys) == len(config.resource) > 0,
     )
     if as_found and nodes >= 2:
         return  # the nodes' own definitions count, and of more than two copies nothing is changed
@@ -79,7 +79,7 @@ OWNABLE_FILES = (
 def own_files_problems(config: Config) -> Iterator[str]:
     """Every mistake as `key: what was expected`."""
     allowed = (*OWNABLE_FILES, config.samba.smb_conf)
-    if config.cluster.own_files and (config.cluster.uses_cman or not config.filesystem):
+    if config.cluster.own_files and (config.cluster.uses_cman or not config.has_gfs2):
         yield 'cluster.own_files: it needs a [filesystem.NAME], and the profile "modern"'
     if DLM_CONF in config.cluster.own_files and any(node.fence is not None for node in config.node.values()):
         # two programs that fence, each with its own delay, can switch both nodes off
@@ -160,7 +160,7 @@ def find_config_problems(config: Config) -> list[str]:
     if config.cluster.uses_cman:
         found += rhcs_problems(config)
         found += ["backup: it needs Python 3, which the nodes of profile rhcs lack"] * bool(config.backup.repository)
-    if unfit := why_no_cluster_name(config.cluster.name, has_filesystem=bool(config.filesystem)):
+    if unfit := why_no_cluster_name(config.cluster.name, has_filesystem=config.has_gfs2):
         found.append(f"cluster.name: {unfit}")
     found += supervise_problems(config.supervise, config.node_names, tuple(config.resource))
     found += dns_client_address_problems(
@@ -206,7 +206,7 @@ def _node_problems(config: Config) -> Iterator[str]:
     yield from three_copies_problems(config)
     yield from own_files_problems(config)
     as_found = (
-        not config.filesystem and len(config.resources_without_disk_keys) == len(config.resource) > 0
+        not config.has_gfs2 and len(config.resources_without_disk_keys) == len(config.resource) > 0
     )  # then the nodes' own definitions count
     if len(config.quorum_only_nodes) > 1:
         yield (

@@ -31,7 +31,7 @@ def _why_fencing_cannot_be_chosen(config: Config, name: str) -> str:
         return f'"{FREEZE}" or "dont-care" was expected, found {section.fencing!r}'
     if section.fencing in ("", config.wanted_resource_state(name).fencing):
         return ""
-    if config.filesystem:
+    if config.has_gfs2:
         return "with a [filesystem.NAME], DRBD fences exactly if each node has a [node.NAME.fence]. Remove this line"
     if service_of_resource(config, name) is None:
         return "it needs a [service.NAME] on this resource"

@@ -28,7 +28,7 @@ def samba_address_problems(config: Config) -> Iterator[str]:
         yield f"samba.interface: the name of a network interface was expected, found {samba.interface!r}"
     if not samba.addresses:
         yield from ["samba.interface: `addresses` was expected, too"] if samba.interface else []
-    elif not (config.filesystem and config.share):
+    elif not (config.has_gfs2 and config.share):
         yield "samba.addresses: they need a [share.NAME] on a [filesystem.NAME]. A service has its own `address`"
     elif samba.clustering != "ctdb":
         yield 'samba.addresses: ctdb moves them, so clustering = "ctdb" was expected'
@@ -128,7 +128,7 @@ def nfs_problems(config: Config) -> list[str]:
         return [f"nfs.node: there is no node {node!r}. The nodes are {', '.join(config.storage_nodes)}"]
     if config.cluster.uses_cman:
         return ["nfs.node: not possible with profile rhcs, where rgmanager starts NFS"]
-    return [] if config.filesystem else ["nfs.node: NFS needs a [filesystem.NAME] to serve"]
+    return [] if config.has_gfs2 else ["nfs.node: NFS needs a [filesystem.NAME] to serve"]
 
 
 def _filesystem_problems(name: str, section: FilesystemSection, config: Config) -> Iterator[str]:

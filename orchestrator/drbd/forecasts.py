@@ -27,8 +27,8 @@ def build_forecaster(config: Config, facts: ClusterFacts) -> Forecaster:
         facts,
         repair_policies(config),
         config_digest(config),
-        max(drbd, config.node_loss_seconds) if config.filesystem else drbd,
-        _pauses_where_both_serve(config, drbd) if config.filesystem else {},
+        max(drbd, config.node_loss_seconds) if config.has_gfs2 else drbd,
+        _pauses_where_both_serve(config, drbd) if config.has_gfs2 else {},
     )
 
 
@@ -47,7 +47,7 @@ def losses_of_serving_nodes(config: Config, facts: ClusterFacts) -> list[Forecas
     if not config.above_drbd:
         return []
     forecaster = build_forecaster(config, facts)
-    return [forecaster.node_dies(name) for name in forecaster.serving_nodes[: 1 if config.service else None]]
+    return [forecaster.node_dies(name) for name in forecaster.serving_nodes[: 1 if config.has_services else None]]
 
 
 def loss_of_serving_node(config: Config, facts: ClusterFacts) -> Forecast | None:
@@ -63,7 +63,7 @@ def forecasts_to_json(config: Config, facts: ClusterFacts) -> dict[str, object]:
     """Return the forecasts for `status --json`. `what_if` is the worst one."""
     each = losses_of_serving_nodes(config, facts)
     worst = _worst(each)
-    of_both = {"what_if_each": list(map(_forecast_to_json, each))} if config.filesystem else {}
+    of_both = {"what_if_each": list(map(_forecast_to_json, each))} if config.has_gfs2 else {}
     return {"what_if": worst and _forecast_to_json(worst), **of_both}
 
 

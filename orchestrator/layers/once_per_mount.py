@@ -22,16 +22,14 @@ def once_per_mount_driver(make_call: MakeCall, *scripts: str) -> LayerDriver:
 
     def start(to: LayerStep) -> Call:
         words, config = make_call(to.config, to.step.node, to.instance), to.config
-        mounts = (
-            [config.service[to.instance].mount] if to.instance else [one.mount for one in config.filesystem.values()]
-        )
+        mounts = [config.mounts[to.instance]] if to.instance else config.mounts.values()
         return "prepare_mounts", _record_name(to.step.layer), _digest(words), *mounts, "--", *words
 
     def read(name: str, sections: OutputSections, expected: ExpectedStack) -> LayerFact:
         service, records = layer_id(name).subject, sections.get("prepared")
         if records is None:
             return LayerFact(name, UNKNOWN, "not seen")
-        for mount in (service,) if service else expected.config.filesystem:
+        for mount in (service,) if service else expected.config.mounts:
             if expected.profile.drivers["mount"].read(f"mount {mount}", sections, expected).state is DOWN:
                 return LayerFact(name, DOWN, "nothing is mounted")
         if f"{_record_name(name)} {_digest(make_call(expected.config, expected.node, service))}" in records.split("\n"):

@@ -56,7 +56,7 @@ def profile_named_in_config(config: Config) -> Profile:
 
 def profile_of(config: Config) -> Profile:
     """The profile that the layers of this cluster belong to."""
-    return SERVICE_PROFILE if config.service else profile_named_in_config(config)
+    return SERVICE_PROFILE if config.has_services else profile_named_in_config(config)
 
 
 def expected_stack(config: Config, node: str) -> ExpectedStack | None:
@@ -65,7 +65,7 @@ def expected_stack(config: Config, node: str) -> ExpectedStack | None:
     if stack is None:
         return None
     placed = [layer for layer in stack.layers if node in layer.nodes]
-    disks = drbd_disks_on(config, node) if config.filesystem and node in config.storage_nodes else ()
+    disks = drbd_disks_on(config, node) if config.has_gfs2 and node in config.storage_nodes else ()
     volumes = tuple(
         expected_volume(config, name, node, disks)
         for name in config.filesystem

@@ -34,10 +34,10 @@ class ClientEndpoint:
 def client_endpoints(config: Config, node: str) -> Iterator[ClientEndpoint]:
     """Where clients of Samba and NFS come in on a node."""
     address = config.node[node].address
-    if config.filesystem and config.share and config.samba.clustering != "none":
+    if config.has_gfs2 and config.share and config.samba.clustering != "none":
         for used in config.samba.addresses or [address]:
             yield ClientEndpoint("samba", used.partition("/")[0], config.samba.interface)
-    if config.nfs.node == node or (config.filesystem and config.nfs_address):
+    if config.nfs.node == node or (config.has_gfs2 and config.nfs_address):
         yield ClientEndpoint("nfs", address)
     for one in config.service.values():
         for service in PORTS:
@@ -49,7 +49,7 @@ def mounts_served_by_samba(config: Config) -> list[str]:
     """The mounts that hold Samba's shares."""
     shared = {share.filesystem for share in config.share.values()} if config.samba.clustering != "none" else set()
     return [
-        *(config.filesystem[name].mount for name in sorted(shared) if name),
+        *(config.mounts[name] for name in sorted(shared) if name),
         *(one.mount for one in config.service.values() if one.mount and _has_unit_of_kind(one, "samba")),
     ]
 

@@ -336,7 +336,7 @@ class NodeScriptRunner:
         the same shell."""
         places = tie_breaker_shell_variables(self.config, node) + external_metadata_variable(self.config, node)
         calls = [CALLS[step.kind] for step, _ in steps]
-        dropped = not self.config.service and any(call.stops_service for call in calls)
+        dropped = not self.config.has_services and any(call.stops_service for call in calls)
         more = (*SERVICE_PROFILE.look_scripts, *SERVICE_PROFILE.act_scripts) if dropped else ()
         for step, _ in steps:
             try:  # the step itself says what is wrong with an upload that has failed

@@ -445,15 +445,15 @@ def _fencing_summary_and_style(config: Config, goal: Goal, facts: ClusterFacts) 
     """How lost nodes are dealt with, and the style of that. It is said every time, so that nobody relies on fencing
     that is not there."""
     arbiter, watching = goal.arbiter, supervisor_status(config, facts)
-    unwatched = bool(config.service) and arbiter.is_automatic and (not watching.watched or watching.same_file is False)
+    unwatched = config.has_services and arbiter.is_automatic and (not watching.watched or watching.same_file is False)
     words = f"Fencing: {arbiter.words.by}."  # enough while a node is lost, because the next step says what to do
     whole = all(facts.node(name).reachable for name in config.storage_nodes)
-    forecasts = losses_of_serving_nodes(config, facts) if config.service or arbiter.is_automatic else []
+    forecasts = losses_of_serving_nodes(config, facts) if config.has_services or arbiter.is_automatic else []
     if forecasts:
         words, unwatched = describe_forecasts(forecasts), any(one.needs_person or one.no_return for one in forecasts)
-    elif config.service and whole:
+    elif config.has_services and whole:
         words = arbiter.words.take_over_unsupervised if unwatched else arbiter.words.take_over
-    elif not config.service and (whole or arbiter is NO_ARBITER):
+    elif not config.has_services and (whole or arbiter is NO_ARBITER):
         words = FENCING_OF_TWO_PRIMARIES.get(arbiter, words)
     words = why_takeover_is_disabled(goal, facts) or words
     if facts.nodes_known_off:

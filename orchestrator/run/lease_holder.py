@@ -221,7 +221,7 @@ class LeaseHolder:
     async def clear_fenced_marks(self, facts: ClusterFacts) -> None:
         """Clear the marks that a node is off, as soon as that node is seen to run. The next time it is lost, it may
         still be running."""
-        if not self.remote.config.service:
+        if not self.remote.config.has_services:
             return
         seen = {node.name for node in facts.nodes if node.reachable}
         async with anyio.create_task_group() as group:

@@ -43,7 +43,7 @@ def probes_for_node(config: Config, node: str) -> tuple[PeriodicProbe, ...]:
     if node not in config.storage_nodes:
         return ()
     found = [*_probes_of_services(config, node), *_probes_of_shared_file_systems(config, node)]
-    if config.filesystem and config.share and not config.cluster.uses_cman:
+    if config.has_gfs2 and config.share and not config.cluster.uses_cman:
         found.append(PeriodicProbe("smbd", smbd_watch_script(), "restless_smbd", 5))
     if any(
         one.on_no_quorum or one.fencing != "dont-care" or one.as_found

@@ -90,7 +90,7 @@ def render_sheet(config: Config, used_bytes: int | None, place: str = "") -> str
     heading = HEADING.format(
         name=config.cluster.name,
         size=f" (the files take {format_size(used_bytes / 1024)})" if used_bytes else "",
-        fencing="\n# If both are to serve again, each one needs a BMC." if config.filesystem else "",
+        fencing="\n# If both are to serve again, each one needs a BMC." if config.has_gfs2 else "",
         access=f"\n# On {'the first server' if section.node else 'both servers'}, {needs[section.repository[0]]}."
         if by_hand
         else "",

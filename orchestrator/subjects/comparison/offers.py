@@ -45,7 +45,7 @@ async def offer_findings(config: Config, transport: Transport, facts: ClusterFac
     fixed_nfs = [ComparedServer((config.nfs.node,), ("nfs-server",))] if config.nfs.node in mounted else []
     found: list[Problem] = []
     for served in (*what_is_served(config, facts, ()), *fixed_nfs):
-        found += await check_offers(config, transport, served, mounted if config.filesystem else [served.serving])
+        found += await check_offers(config, transport, served, mounted if config.has_gfs2 else [served.serving])
     return found
 
 
@@ -56,7 +56,7 @@ async def check_offers(
     the replicated mounts. What cluster.toml describes is judged by its layers."""
     if not (served.has_unit("samba") or served.has_unit("nfs")):
         return []
-    has_mounts = mounted if served.mounted or config.filesystem else []
+    has_mounts = mounted if served.mounted or config.has_gfs2 else []
     nodes = await ask_each(served.nodes, partial(_read_offers, config, transport, served, has_mounts))
     return offer_problems(list(nodes.values()))
 

@@ -77,7 +77,7 @@ def what_is_served(config: Config, facts: ClusterFacts, services: Collection[str
         serving = next((node.name for node in nodes if node.side(section.resource).role is Role.PRIMARY), "")
         works = serving and facts.node(serving).layer(f"mount {name}").state is Layer.UP
         yield ComparedServer(names, tuple(section.units), serving, section.mount if works else "")
-    if config.filesystem and config.share and config.samba.clustering != "none":
+    if config.has_gfs2 and config.share and config.samba.clustering != "none":
         units = ("smbd", "nfs-server") if config.nfs_address else ("smbd",)
         yield ComparedServer(tuple(name for name in names if name in (config.samba.serve_on or names)), units)
 

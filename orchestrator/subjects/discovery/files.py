@@ -59,15 +59,7 @@ def announcer_command(config: Config) -> tuple[str, ...]:
     """Return the command line of the announcer. Where both nodes serve, the node with the first address announces all
     addresses."""
     own = (config.samba_addresses[0], config.server_name, FOLDER, RUN_FOLDER)
-    mounts = (one.mount for one in config.service.values() if one.mount)
-    return (
-        "/usr/bin/python3",
-        "-ISu",
-        f"{FOLDER}/on_node.py",
-        *own,
-        *mounts,
-        *(one.mount for one in config.filesystem.values()),
-    )
+    return "/usr/bin/python3", "-ISu", f"{FOLDER}/on_node.py", *own, *config.mounts.values()
 
 
 def announcer_files(config: Config) -> dict[str, str]:

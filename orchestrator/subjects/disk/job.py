@@ -74,7 +74,7 @@ async def plan_disk_work(remote: NodeScriptRunner) -> DiskPlan | None:
         return None
     if refused := refuse_disks(groups):
         raise RefusedError(refused)
-    kib = wanted_volume_kib(groups, has_gfs2=bool(config.filesystem)) if config.grows_with_disks else 0
+    kib = wanted_volume_kib(groups, has_gfs2=config.has_gfs2) if config.grows_with_disks else 0
     return DiskPlan(groups, kib, _with_sizes(config, kib) if kib else config)
 
 

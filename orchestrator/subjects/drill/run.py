@@ -248,7 +248,7 @@ class Drill:
         if not self.plan.services:
             return [
                 ("fenced", self.plan.victim),
-                *(("writes", one.mount) for one in config.filesystem.values()),
+                *(("writes", mount) for mount in config.mounts.values()),
                 *([("locks", "ctdb")] if runs_ctdb(config, self.plan.standby) else []),
                 *(("answers", one) for one in self.plan.addresses),
             ]

@@ -134,11 +134,11 @@ def nfs_files(config: Config, node: str) -> Iterator[NodeFile]:
         return
     yield NodeFile(SERVER, render_server_script(config), ours=True)
     # ctdb moves the address while GFS2 still waits for a fence. A server that starts without its lists frees all locks.
-    patience = "infinity" if config.filesystem else "90"
+    patience = "infinity" if config.has_gfs2 else "90"
     yield NodeFile(STATE_UNIT_PATH, NOTICE + STATE_UNIT.format(patience=patience), ours=True)
     yield _drop_in("nfs-server", SERVER_DROP_IN.format(mount_unit=mount_unit_name(config.nfs_mount)))
     yield _drop_in("rpc-statd-notify", f"[Unit]\nConditionPathExists=!{SETTINGS}\n")  # it would end the grace period
-    if config.filesystem:
+    if config.has_gfs2:
         yield _drop_in("ctdb", f"[Service]\nExecStopPost=-/bin/sh {SERVER} stop\n")
         for number, events in (
             ("09", "takeip | monitor"),

@@ -119,7 +119,7 @@ def with_leftover_exports(read_files: FactReader) -> FactReader:
 async def remove_leftover_exports(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
     """Remove them from each node that answers, and return the failures."""
     nodes = (one.name for one in facts.nodes if one.reachable and (LEFT, REMOVE) in one.layer("files").notes)
-    call = "remove_exports", "stops" if config.filesystem and not config.nfs.node else "stays"
+    call = "remove_exports", "stops" if config.has_gfs2 and not config.nfs.node else "stays"
     remove = partial(call_node, transport, effect=CommandEffect.IDEMPOTENT)
     outcomes = await ask_each(nodes, lambda node: remove(node, REMOVAL, call))
     failed = {node: one for node, one in outcomes.items() if output_of(one) is None}

@@ -53,7 +53,7 @@ def _summary(config: Config) -> str:
         return f"none, because there is no {' and no '.join(missing)}"
     if not config.arbiter.switches_off:
         return "a lost node is switched off by hand"
-    if config.service:
+    if config.has_services:
         return "a supervisor, or the command `fence`, switches a lost node off"
     return "a lost node is switched off automatically"
 

@@ -51,15 +51,12 @@ def flusher_settings(config: Config, node: str) -> Settings:
     """A mount keeps a `sync` that the owner has written into its options."""
     shares = config.share.values()
     flushed = {one.service or one.filesystem for one in shares if is_flushed(config, one)}
+    mounts = {name: mount for name, mount in config.mounts.items() if name in flushed}
     return Settings(
         node=node,
         smb_conf=config.samba.smb_conf,
-        gfs2_mounts=[
-            one.mount
-            for name, one in config.filesystem.items()
-            if name in flushed and not is_sync_written(config, name)
-        ],
-        dirsync_mounts=[one.mount for name, one in config.service.items() if name in flushed],
+        gfs2_mounts=[mount for name, mount in mounts.items() if config.has_gfs2 and not is_sync_written(config, name)],
+        dirsync_mounts=[] if config.has_gfs2 else list(mounts.values()),
         unflushed_shares=[name for name, one in config.share.items() if not one.sync],
         audits=any(is_audited(config, one) for one in shares),
     )

@@ -31,13 +31,7 @@ MAINTENANCE_REASON = "its file system is being repaired"
 
 def devices_of_mounts(config: Config, resource: str, node: str) -> dict[str, str]:
     """Return the device of each file system on this resource, by its mount point."""
-    minor = config.minor_of(resource, node)
-    services = (one for one in config.service.values() if one.resource == resource and one.mount)
-    file_systems = (name for name, one in config.filesystem.items() if one.resource == resource)
-    return {
-        **{one.mount: one.device_to_mount(minor) for one in services},
-        **{config.filesystem[name].mount: config.lvm_device(name) for name in file_systems},
-    }
+    return {mount: config.device_of(name, node) for name, mount in config.mounts_on(resource).items()}
 
 
 def can_take_version(config: Config, facts: ClusterFacts, resource: str) -> bool:

@@ -59,7 +59,7 @@ def program_text(config: Config, node: str) -> str:
 async def install_cache_limit(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
     """Install the unit on each reachable storage node, and return a problem for each node on which that
     fails. A node that is already as cluster.toml says is not changed."""
-    if not config.filesystem:
+    if not config.has_gfs2:
         return []
 
     async def install(node: str) -> Problem | None:

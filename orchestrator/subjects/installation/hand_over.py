@@ -71,7 +71,7 @@ def hand_over_files(config: Config, node: str) -> list[PackedFile]:
     )
     calls = "".join(f"\t{shlex.join(call)}\n" for call in _stop_calls(config, node))
     places = steps.tie_breaker_shell_variables(config, node) + steps.external_metadata_variable(config, node)
-    places += "shares_file_system=yes\n" if config.filesystem else ""
+    places += "shares_file_system=yes\n" if config.has_gfs2 else ""
     script = "\n".join(
         (*functions, f"stop_layers() {{\n{calls}\t:\n}}", places + shlex.join(("leave", *resources)), "")
     )
@@ -102,6 +102,5 @@ def _stop_calls(config: Config, node: str) -> Iterator[Call]:
 def _units_of_layers(config: Config, node: str) -> list[str]:
     stack = expected_stack(config, node)
     mounts = list(config.mounts.values())
-    named = [unit for one in config.service.values() for unit in one.units]
     daemons = (*(stack.services if stack is not None else ()), *all_unit_names("samba", "nfs"))
-    return sorted({*map(full_systemd_unit_name, (*named, *daemons)), *map(mount_unit_name, mounts)})
+    return sorted({*map(full_systemd_unit_name, (*config.service_units, *daemons)), *map(mount_unit_name, mounts)})

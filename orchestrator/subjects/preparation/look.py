@@ -73,7 +73,7 @@ def _plan(config: Config, answers: Mapping[str, OutputSections]) -> Plan:
     servers = [_parse(config, *one) for one in answers.items()]
     resource = next(iter(config.resource))
     has_versions = resource == versioned_resource(config)
-    return plan_preparation(servers, resource, has_gfs2=bool(config.filesystem), has_versions=has_versions)
+    return plan_preparation(servers, resource, has_gfs2=config.has_gfs2, has_versions=has_versions)
 
 
 def needed_programs(config: Config, node: str) -> list[str]:

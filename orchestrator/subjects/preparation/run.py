@@ -74,7 +74,7 @@ async def prepare_servers(
             if errors:
                 raise errors[0]
             plan = await read_preparation_plan(config, remote.transport)
-    for line in describe_slow_disks(flush_ms, both_serve=bool(config.filesystem), sync_names=config.samba.sync_names):
+    for line in describe_slow_disks(flush_ms, both_serve=config.has_gfs2, sync_names=config.samba.sync_names):
         watch.show_message(line)
     return len(said), plan.warnings
 

@@ -209,7 +209,7 @@ class Rehearser:
         return said
 
     async def _compare(self, situation: Situation, *, changed: bool) -> dict[str, FailedTrial]:
-        if self.runner.config.filesystem:
+        if self.runner.config.has_gfs2:
             is_due = situation.peer_boot and (changed or self._untried)
             found = await find_changed_units(self.runner, self.node, self.peer) if is_due else None
             return {self.node: found} if found else {}

@@ -66,8 +66,8 @@ def trials_of_node(config: Config, node: str, standing_by: Collection[str]) -> t
         if one.spec.name in TRIALS_BY_LAYER
         for trial in TRIALS_BY_LAYER[one.spec.name](config, one.subject)
     )
-    of_drbd = (evolve(one, at_boot=bool(config.filesystem)) for one in _of_drbd(config, node))
-    of_both = _of_shared_file_system(config) if config.filesystem else ()
+    of_drbd = (evolve(one, at_boot=config.has_gfs2) for one in _of_drbd(config, node))
+    of_both = _of_shared_file_system(config) if config.has_gfs2 else ()
     of_boot = (evolve(one, pace=Pace.AFTER_CHANGES, at_boot=True) for one in _of_next_boot(config, node, standing_by))
     every = (*_of_system(config), *of_drbd, *_of_arbiter(config, node), *of_layers, *of_both, *of_boot)
     return tuple(dict.fromkeys(every))
@@ -155,10 +155,10 @@ def _of_next_boot(config: Config, node: str, standing_by: Collection[str]) -> It
     layers, serving = _layers_of_node(config, node), [name for name in config.service if name not in standing_by]
     ports = {port for name in config.service for port in ports_of_units(config, name)}
     modules = {"ext4" if one.type in ("ext2", "ext3") else one.type for one in config.service.values() if one.mount}
-    modules |= {"gfs2", "dlm"} if config.filesystem else set()
+    modules |= {"gfs2", "dlm"} if config.has_gfs2 else set()
     modules |= {"nfsd"} if "nfs" in layers or config.export or NFS_PORT in ports else set()
     inputs = [f"/lib/modules/*/kernel/fs/{name}/*" for name in sorted(modules)]
-    if config.filesystem or any(one.vg for one in config.service.values()):
+    if config.has_gfs2 or any(one.vg for one in config.service.values()):
         modules.add("dm_mod")
     if modules:
         task = "install that kernel's modules again, and run `depmod`"
@@ -167,10 +167,10 @@ def _of_next_boot(config: Config, node: str, standing_by: Collection[str]) -> It
     units += [(full_systemd_unit_name(unit),) for name in serving for unit in config.service[name].units]
     for names in units:
         yield Trial(("try_running_unit", *names), f"cannot start {names[0]}", f"put back what {names[0]} lacks")
-    if config.filesystem:
+    if config.has_gfs2:
         yield Trial(("need_programs", *PROGRAMS_OF_SHARED_FILE_SYSTEM), "lacks a program", "install it again")
         yield Trial(("try_mount_helper", "/run", "gfs2"), "cannot mount GFS2", "repair or remove /sbin/mount.gfs2")
-    if config.filesystem or any(config.service[name].vg for name in serving):
+    if config.has_gfs2 or any(config.service[name].vg for name in serving):
         yield Trial(("try_lvm",), "cannot activate its volumes", "repair LVM or /etc/lvm/lvm.conf")
     if "samba" in layers or any(SMB_PORT in ports_of_units(config, name) for name in serving):
         conf = config.samba.smb_conf

@@ -49,7 +49,7 @@ def has_health_checks(section: ServiceSection) -> bool:
 def checked_addresses(config: Config) -> dict[str, ServiceSection]:
     """Return everything that the other node checks: each service by its name, and each address of ctdb by the address,
     as a service of smbd."""
-    resource = next((config.filesystem[one.filesystem].resource for one in config.share.values() if one.filesystem), "")
+    resource = next((config.above_drbd[one.filesystem].resource for one in config.share.values() if one.filesystem), "")
     of_ctdb = {
         str(ipaddress.ip_interface(one).ip): ServiceSection(resource, address=one, units=["smbd"])
         for one in (config.samba.addresses if resource else ())

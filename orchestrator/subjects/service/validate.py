@@ -30,7 +30,7 @@ def mistakes(config: Config) -> Iterator[str]:
         for name, section in config.service.items()
         for text in _single_service_problems(config, name, section)
     )
-    if config.service and config.filesystem:
+    if config.has_services and config.has_gfs2:
         first = next(iter(config.service))
         yield (
             f"service.{first}: a cluster with a [filesystem.NAME] serves from both nodes at once. Write a cluster.toml "

@@ -28,7 +28,7 @@ def server_name_problems(config: Config) -> Iterator[str]:
         yield f"samba.name: at most {LONGEST_SERVER_NAME} characters were expected, found {len(name)}"
     if not config.share:
         yield "samba.name: a [share.NAME] was expected in this file. The shares of your smb.conf stay beside it"
-    elif config.filesystem and config.samba.clustering != "ctdb":
+    elif config.has_gfs2 and config.samba.clustering != "ctdb":
         yield 'samba.name: with GFS2, only ctdb makes one server of both nodes. Write clustering = "ctdb"'
     if config.samba.smb_conf in config.cluster.own_files:
         yield "samba.name: it is not possible with smb.conf among `own_files`"

@@ -184,7 +184,7 @@ def describe_served(config: Config, goal: Goal, facts: ClusterFacts, resource: s
         and all(one in up for one in layers if one.subject == name and one.spec.name in ("mount", "units", "address"))
         and any(one.subject == name and one.spec.stop for one in up)
     ]
-    mounted = [one.subject for one in up if one.spec.name == "mount" and one.subject in config.filesystem]
+    mounted = [one.subject for one in up if one.spec.name == "mount" and config.has_gfs2]
     shares = [
         name
         for name, one in config.share.items()
@@ -198,7 +198,7 @@ def describe_served(config: Config, goal: Goal, facts: ClusterFacts, resource: s
     return (
         ", ".join(filter(None, (_named("share", shares), _named("export", exports))))
         or _named("service", services)
-        or _named("mount", [config.filesystem[name].mount for name in mounted])
+        or _named("mount", [config.mounts[name] for name in mounted])
     )
 
 

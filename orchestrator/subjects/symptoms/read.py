@@ -102,7 +102,7 @@ async def read_node_symptoms(
     to_peers = " or ".join(f"dst [{one}]" if ":" in one else f"dst {one}" for one in sorted(addresses))
     calls: list[tuple[str, ...]] = [("show_node_symptoms",)]
     calls += [("show_sockets", to_peers)] if peers else []
-    calls += [("show_lock_waiters",)] if config.filesystem else []
+    calls += [("show_lock_waiters",)] if config.has_gfs2 else []
     calls += [("show_if_virtual",)] if thorough else []
     calls += [("show_file_systems", name, f"drbd{minor}") for name in minors for minor in minors[name]]
     volumes = {

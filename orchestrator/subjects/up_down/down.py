@@ -25,7 +25,7 @@ async def take_down(typed: Invocation, only: str | None, *, degraded: bool) -> R
     """Stop the node `only`, or all nodes. Raises what the engine raises."""
     config, screen = typed.config, typed.screen
     goal = config.build_goal(Direction.DOWN, only=frozenset({only} if only else ()), degraded=degraded)
-    if only and not degraded and (config.service or config.samba.clustering == "ctdb"):
+    if only and not degraded and (config.has_services or config.samba.clustering == "ctdb"):
         before = await typed.look()
         if why := await why_stop_ends_serving(typed, before, only):
             screen.show_message(f"warning: {why}. These files will not be served while {only} is stopped.")
@@ -42,7 +42,7 @@ async def why_stop_ends_serving(typed: Invocation, facts: ClusterFacts, node: st
     administrator may have to switch the node off anyway."""
     config, goal = typed.config, typed.config.build_goal(Direction.UP)
     hands_over = any(version_conflicts(goal.stack or NO_STACK, facts))  # the other Samba starts after this one
-    if not config.service and node in config.storage_nodes and not hands_over:
+    if not config.has_services and node in config.storage_nodes and not hands_over:
         why = {one: why_node_cannot_serve(goal, facts, one) for one in config.storage_nodes if one != node}
         if not why_node_does_not_serve(goal, facts, node) and all(why.values()):
             return "; ".join(why.values())

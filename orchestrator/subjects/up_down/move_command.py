@@ -143,7 +143,7 @@ def _other_node(config: Config, name: str) -> str:
 
 
 def _require_addresses_to_move(config: Config, *, is_told_where: bool) -> None:
-    if config.service:
+    if config.has_services:
         raise click.UsageError(f"name the service to move, such as: orchestrate move {next(iter(config.service))}")
     if not config.samba.addresses:
         raise ConfigError(
@@ -194,7 +194,7 @@ def move(
         raise click.UsageError("give only one of --to, --from and --back")
     config = read_config(obj)
     to = _other_node(config, source) if source else to
-    if service is None or (config.samba.addresses and not config.service):
+    if service is None or (config.samba.addresses and not config.has_services):
         _require_addresses_to_move(config, is_told_where=bool(to or back) and not (service or only_lists))
         move_addresses(obj, config, _other_node(config, to) if to else "", as_json=as_json, quiet=quiet)
         return 0

@@ -66,9 +66,9 @@ NFS: Daemons = (
 
 def daemons_of(config: Config) -> Daemons:
     """Return the daemons that clients of this pair depend on. The other units of a service stay with their owner."""
-    named = {unit.removesuffix(".service") for one in config.service.values() for unit in one.units}
+    named = {unit.removesuffix(".service") for unit in config.service_units}
     used = (
-        (LOCKING, config.filesystem),
+        (LOCKING, config.has_gfs2),
         (SAMBA, config.share or named & set(SAMBA[1])),
         (NFS, config.export or named & set(NFS[1])),
     )

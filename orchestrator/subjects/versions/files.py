@@ -33,16 +33,10 @@ def guard_settings(config: Config) -> GuardSettings | None:
     resource = versioned_resource(config)
     if config.versions is None or not resource:
         return None
-    mounts = [
-        VersionedMount(name, one.mount, f"{one.vg}/{one.lv}" if one.lv else "")
-        for name, one in config.service.items()
-        if one.resource == resource
-    ]
-    mounts += [
-        VersionedMount(name, one.mount, "/".join(config.lvm_group_and_volume(name)))
-        for name, one in config.filesystem.items()
-        if one.resource == resource
-    ]
+    mounts = (
+        VersionedMount(name, mount, config.logical_volume_of(name))
+        for name, mount in config.mounts_on(resource).items()
+    )
     volumes = {node: volume_of_disk(config.backing_disk_of(resource, node)) for node in config.storage_nodes}
     lists = tuple(dict.fromkeys(map(_own_invalid_users, config.share.values())))
     return GuardSettings(config.versions, volumes, tuple(mounts), resource, lists, config.samba.smb_conf)

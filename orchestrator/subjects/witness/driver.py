@@ -40,12 +40,12 @@ def witness_problems(config: Config) -> Iterator[str]:
 
 
 def _why_witness_cannot_decide(config: Config) -> str:
-    if config.filesystem:
+    if config.has_gfs2:
         return (
             "it cannot be used with a [filesystem.NAME]. A node that has lost still holds locks of GFS2, so it has to "
             "be switched off. Use fence agents"
         )
-    if not config.service:
+    if not config.has_services:
         return "it needs a [service.NAME], because it decides which node serves"
     if len(config.node) > 2:
         return "a third node votes already. Remove that node, or the witness"

@@ -213,7 +213,7 @@ class Observer:
 
     def suspend_looks(self, seconds: float = SUSPEND_LOOKS_SECONDS) -> None:
         """Start no look for so many seconds, because a run works on a service, and looks at it. 0: go on."""
-        if self._whole and (self.holder != NO_HOLDER or self.stands_by) and self.remote.config.service:
+        if self._whole and (self.holder != NO_HOLDER or self.stands_by) and self.remote.config.has_services:
             self._looks.suspend_looks(seconds)
 
     async def run(self, tell: Callable[[ClusterSnapshot], None]) -> None:
@@ -254,7 +254,7 @@ class Observer:
 
     def _follower_settings(self, node: str) -> FollowerSettings:
         services = self.remote.daemon_names(node)
-        taken_over = bool(self.remote.config.service) and self.goal.arbiter.fences
+        taken_over = self.remote.config.has_services and self.goal.arbiter.fences
         beat = (
             QUICK_HEARTBEAT_SECONDS
             if taken_over or any(one.on_no_quorum for one in self.goal.resources)
@@ -262,7 +262,7 @@ class Observer:
         )
         config = self.remote.config
         # the kernel's NFS server has no process in its unit, but this daemon is bound to it. A service has checks instead
-        beside_nfs = ("nfs-mountd",) if config.nfs_address and not config.service else ()
+        beside_nfs = ("nfs-mountd",) if config.nfs_address and not config.has_services else ()
         return FollowerSettings(
             self.holder,
             config.supervise.sweep,
