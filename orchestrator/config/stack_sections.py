@@ -134,7 +134,7 @@ class SambaSection:
 class NfsSection:
     """[nfs]: The NFS server.
 
-    With `node`, it stays on that node, and serves each [`[export.NAME]`](../guide/nfs.md) and that node's `/etc/exports`. Do not
+    With `node`, the NFS server stays on that node. It serves each [`[export.NAME]`](../guide/nfs.md) and that node's `/etc/exports`. Do not
     write the same files through NFS and Samba, because they do not share their locks."""
 
     node: str = ""
