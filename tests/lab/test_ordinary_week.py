@@ -33,6 +33,7 @@ from tests.lab.working_day_support import type_and_succeed
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(5400)]
 HOWS = ("overwrite", "replace", "beginning")
+QUOTA = '\n[quota]\neach_user = "2G"\n'
 OF_A_FULL_POOL = {"versions-short", "marked-version-at-risk"}
 
 
@@ -57,7 +58,7 @@ def pair(request, tmp_path_factory):
         patch.setenv("HOME", str(folder))
         patch.setenv("XDG_STATE_HOME", str(folder))
         type_step(made, steps(request.param)[0], patiently=False)
-        made.at.write_text(made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n"))
+        made.at.write_text(made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n") + QUOTA)
         type_step(made, "".join(steps(request.param)[1:4]), patiently=False)
         equip(made, vault)
         yield made
@@ -177,6 +178,8 @@ def test_the_working_week(pair, editions):
         assert alarms(pair) <= OF_A_FULL_POOL
     assert raised_alerts(pair) <= OF_A_FULL_POOL
     assert "given way" in run_well(pair, "versions", "list")
+    used = {one["name"]: one["used_bytes"] for one in pair.run("room", "--json").json()["quotas"]}
+    assert used["anna"] > 60 << 20, "her mail counts for her quota"
 
 
 @pytest.mark.parametrize("how", HOWS)
