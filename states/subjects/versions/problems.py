@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from attrs import Factory, evolve, frozen
@@ -151,7 +152,9 @@ def inactive_pool_problem(report: GuardReport, *, has_other_copy: bool) -> Probl
     node = report.node
     what = f"LVM cannot activate the thin pool on {node}, so DRBD has no disk there"
     if has_other_copy:
-        cost = f"The previous versions on {node} are lost, so the command asks first"
+        cost = f"The command erases the previous versions on {node}, so it asks first"
+        if re.search("partial|missing", report.activation_failure, re.IGNORECASE):
+            cost = f"A disk is missing. If it is only loose or encrypted, connect or unlock it instead. {cost}"
         advice = Advice("to make it again from the other copy", orchestrate_command("rebuild-pool", node), cost=cost)
     else:
         advice = SERVE_OTHER_COPY_FIRST
