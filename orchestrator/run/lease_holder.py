@@ -34,6 +34,7 @@ from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, Refused
+from states.model.job import JobKind
 from states.model.state_enums import Direction
 from states.rules.jobs import (
     AskedWork,
@@ -122,7 +123,9 @@ class LeaseHolder:
                 await write_job_record(self.remote.transport, nodes, job, number, has_ended=True)
                 self.ended_jobs.add(name)
                 for one in (SeenJob(ended, False, seen.works, None) for ended in (*restores_left_by(job), job)):
-                    self.watch.show_message(f"{describe_job(one)} This command ends that job; {one.advice}")
+                    goes_on = one.job.kind in (JobKind.DISKS, JobKind.UPGRADE)  # `up` itself begins these again
+                    outcome = "continues that work." if goes_on else f"ends that job; {one.advice}"
+                    self.watch.show_message(f"{describe_job(one)} This command {outcome}")
 
     async def _try_acquire_on_node(self, name: str, answers: dict[str, NodeReply], complete: anyio.Event) -> None:
         """Ask one node. Then renew its lease until all have answered, because one that hangs takes longer than a lease

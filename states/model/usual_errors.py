@@ -43,7 +43,7 @@ USUAL_ERRORS = {
     r"(?:echo|printf): I/O error": "find out why a file cannot be written. `df -h` shows a full file system, and `dmesg` a disk that fails",
 }
 """The first one that fits counts, so causes precede their effects."""
-READ_THE_LOG = "correct what the quoted message complains of. `journalctl -e` there has what came before it"
+READ_THE_LOG = "remove the cause of that error. `journalctl -e` on that node shows more"
 
 
 def way_on(said: str, otherwise: str = READ_THE_LOG) -> str:
