@@ -124,6 +124,7 @@ def cells(situation: Situation) -> set[str]:
         backing_disk_of=lambda *_: "/dev/sdb",
         storage_nodes=situation.goal.resources[0].nodes,
         fencing_mode="agent",
+        has_services=False,
         resource={one.name: None for one in situation.goal.resources},
     )
     out = io.StringIO()

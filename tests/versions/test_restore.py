@@ -35,7 +35,8 @@ from orchestrator.subjects.versions.history_lines import history_lines
 from orchestrator.subjects.versions.pair import VersionedPair
 from orchestrator.subjects.versions.paths import format_time, version_at
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
-from states.model.facts import ClusterFacts
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.state_enums import Node
 from states.subjects.ransomware.incident import Client
 from states.subjects.versions.problems import GuardReport, NamedPool
 from states.subjects.versions.room import DAY_SECONDS as DAY
@@ -432,3 +433,11 @@ def test_a_node_that_was_not_asked_is_named(office):
 
 def test_a_time_that_no_calendar_has_is_listed():
     assert [format_time(at) for at in (910e9, -910e9)] == ["after the year 9999", "before the year 1"]
+
+
+def test_nodes_that_do_not_answer_are_not_said_to_lack_their_guard(tmp_path, monkeypatch):
+    config = loaded(tmp_path, PAIR)
+    silent = ClusterFacts(tuple(NodeFacts(name, Node.UNREACHABLE) for name in config.node_names))
+    monkeypatch.setattr(versioned_pair, "look_at_all_nodes", AsyncMock(return_value=silent))
+    with pytest.raises(StepFailedError, match="no node can be reached"):
+        anyio.run(versioned_pair.look_at_versions, Mock(config=config))

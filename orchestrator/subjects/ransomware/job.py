@@ -43,8 +43,6 @@ REPORT_SECONDS = 30.0
 
 async def read_standing(pair: VersionedPair) -> list[RansomwareIncident]:
     """Return the incidents that have not ended, with all that each node knows. Raises StepFailedError."""
-    if not pair.reachable:
-        raise failure("Nothing is known about ransomware", "no node can be reached", "orchestrate status")
     shells = {node: NodeShell(pair.remote.transport, node, SCRIPT) for node in pair.reachable}
     said = await ask_each(shells, lambda node: shells[node].call("read its records", "show_incidents"))
     stored = (one for text in said.values() for one in parse_incidents(text.splitlines()))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import frozen
 
-from orchestrator.errors import ConfigError, failure
+from orchestrator.errors import ConfigError
 from orchestrator.subjects.versions.covers import is_within
 from orchestrator.subjects.versions.node_commands import run_on_node
 from orchestrator.subjects.versions.pair import VersionedPair
@@ -35,8 +35,6 @@ class HiddenLists:
 
 async def read_lists(pair: VersionedPair) -> HiddenLists:
     """Raises StepFailedError."""
-    if not pair.reachable:
-        raise failure("The hidden paths are not known", "no node can be reached", "orchestrate status")
     answers = await pair.on_each("list the hidden paths", "hidden")
     return HiddenLists({node: parse_hidings(rows) for node, rows in answers.items()})
 

@@ -106,8 +106,10 @@ class VersionedPair:
 
 
 async def look_at_versions(remote: NodeScriptRunner) -> VersionedPair:
-    """Look at the nodes, and read the reports of their guards."""
+    """Look at the nodes, and read the reports of their guards. Raises StepFailedError if no node answers."""
     facts = await look_at_all_nodes(remote)
+    if not any(facts.node(name).reachable for name in remote.config.storage_nodes):
+        raise failure("Nothing is known about the versions", "no node can be reached", "orchestrate status")
     answers = await read_reports(remote.config, remote.transport, (node.name for node in facts.nodes if node.reachable))
     reports = {node: answer.report for node, answer in answers.items() if answer.report is not None}
     return VersionedPair(remote, facts, reports)
@@ -120,15 +122,13 @@ async def delete_versions(site: JobSite, chosen: list[int] | None) -> dict[str, 
     if pair.kept.intersection(pair.kept if chosen is None else chosen):
         raise RefusedError(refuse_to_lose_kept("delete that version"))
     delete = partial(pair.on_each, "delete versions", "delete", versions=chosen)
-    return await site.carry_out(DELETE_VERSIONS, pair.reachable[0], pair.facts, delete) if pair.reachable else {}
+    return await site.carry_out(DELETE_VERSIONS, pair.reachable[0], pair.facts, delete)
 
 
 async def resume_writes(site: JobSite, *, makes_room: bool) -> dict[str, list[int]]:
     """Let clients write again, and return the versions that each node has deleted for that. Raises as
     `delete_versions`."""
     pair = await look_at_versions(site.remote)
-    if not pair.reachable:
-        raise failure("Writes stay stopped", "no node can be reached", "orchestrate status")
     if makes_room:
         require_no_job(pair.facts, site.holder, PairChange.DELETE_VERSIONS)
         if pair.kept:
