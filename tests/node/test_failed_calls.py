@@ -32,7 +32,7 @@ class Answers:
     [
         (OutcomeUnknown(TransportFailure.LOST, "Server not responding to keepalive"), "switch nas02 on"),
         (CommandNotSent(TransportFailure.UNREACHABLE, "No route to host"), "switch nas02 on"),
-        (CommandExited(1, b"", b"lvcreate: odd"), "(on nas02, )?correct"),
+        (CommandExited(1, b"", b"lvcreate: odd"), "(on nas02, remove the cause|correct what the quoted message names)"),
     ],
 )
 def test_the_owner_is_not_sent_to_the_log_of_a_node_that_is_gone(call, outcome, task):
