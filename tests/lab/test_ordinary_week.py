@@ -164,7 +164,7 @@ def save_formats_again(pair, editions):
     pair.lab.run(serving(pair), f"rm -r {top}", check=True, timeout=900)
 
 
-def test_the_working_week(pair, editions):
+def test_the_working_week(editions, pair):
     save_formats_again(pair, editions)
     fill_to(pair, 62)
     pair.both(": >/root/alerts")
