@@ -20,10 +20,10 @@ async def apply_quotas(typed: Invocation, outcome: RunOutcome) -> RunOutcome:
         for mount, node in nodes_by_mount(config, outcome.facts).items():
             if config.has_quotas(mount):
                 with progress_bars(in_bytes=False) as bars:
-                    show = partial(bars, f"counting the files of {mount} for its quotas")
+                    show = partial(bars, f"counting the file system {mount} for its quotas")
                     found = await ask_quotas(config, remote.transport, node, mount, "count", show)
                 if found.has_begun:
-                    typed.screen.show_message(f"The files of {mount} are counted, and its quotas hold.")
+                    typed.screen.show_message(f"The file system {mount} is counted, and its quotas hold.")
                     outcome = outcome._replace(sent=outcome.sent + 1)
                 warnings += (f"{one.what}: {one.evidence}; {one.remedy}" for one in quota_problems(found))
             elif await has_had_quotas(config, remote.transport, node, mount):
