@@ -168,10 +168,16 @@ def interrupt_restore(pair, *, cuts_power):
     pair.lab.up()
 
 
+def assert_names_are_safe(pair):
+    """GFS2 needs only the flusher for that."""
+    assert pair.sh(N1, "systemctl is-active orchestrate-flusher") == "active\n"
+    assert re.search(r"gfs2|dirsync", pair.sh(N1, "findmnt -no FSTYPE,OPTIONS /srv/files"))
+
+
 def restore(pair, vault, users, files, count):
     type_step(pair, steps("fire.md")[1], patiently=False)
     assert list_files(pair, N1) == files
-    assert "sync" in pair.sh(N1, MOUNT_OPTIONS)
+    assert_names_are_safe(pair)
     assert type_well(pair, "orchestrate user list --json").json() == users
     assert can(vault, "anna", "get diary -")
     assert can(vault, "bob", "ls")
