@@ -119,6 +119,7 @@ for name in 'Stand 12:30.pdf' 'Stand 12-30.pdf' 'M\374ller.txt' 'end. ' aux.txt 
 done
 mkdir 'what?' left; echo inner >'what?/a*b'; touch left/x; chown -R 4711:4712 left
 long=$(printf '%0200d' 0); mkdir -p $long/$long/below
+touch counted-for-a-quota; chown 60710 counted-for-a-quota
 mkfifo pipe; ln -s nothing broken; ln -s loop loop; ln -s ../mail out; ln -s {SHARED}/all/Plan good; ln -s left/../good better
 """
 RENAMED = {

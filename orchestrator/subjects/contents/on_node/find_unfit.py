@@ -14,6 +14,7 @@ from functools import cache
 from typing import Any
 
 from orchestrator.subjects.contents.on_node.walk import Walk, WalkedFolder, WalkError, fold_case
+from orchestrator.subjects.quotas.on_node.record import SHARE_OWNERS
 
 NOT_UTF8, CHARACTER, ENDING, RESERVED, TWIN = "not-utf-8", "forbidden-character", "forbidden-ending", "reserved", "twin"
 LONG_PATH, OWNER, GROUP, BROKEN_LINK = "long-path", "unknown-owner", "unknown-group", "broken-link"
@@ -80,7 +81,7 @@ def _is_known(kind: str, number: int) -> bool:
     try:
         (pwd.getpwuid if kind == OWNER else grp.getgrgid)(number)
     except KeyError:
-        return False
+        return kind == OWNER and number in SHARE_OWNERS
     return True
 
 
