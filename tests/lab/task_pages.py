@@ -7,6 +7,7 @@ import re
 import select
 import shlex
 import subprocess
+import textwrap
 from contextlib import suppress
 from pathlib import Path
 
@@ -14,10 +15,13 @@ import click
 
 from tests.lab.cluster import Cluster, Said
 from tests.support.manual import manual_text
+from tests.tutorial.page import commands
 
 DOCS = Path(__file__).parents[2] / "docs"
 READING_SECONDS = 1.5
 """A question has to stay on the last line for so long."""
+FIGURE = re.compile(r"\d+([.,:]\d+)*( ([KMGT]iB|bytes)\b)?|/dev/\w+")
+ANSWERS = {"[y/N]: ": "y", "New password for bob: ": "his-word", "Repeat for confirmation: ": "his-word"}
 
 
 def commands_of(page: str) -> list[str]:
@@ -78,3 +82,21 @@ def type_well(cluster: Cluster, line: str) -> Said:
     said = type_here(cluster, line)
     assert said.code == 0, f"{line}: exit {said.code}\n{said.out}\n{said.err}"
     return said
+
+
+def _without_figures(text: str) -> str:
+    return " ".join(FIGURE.sub("0", text).split())
+
+
+def assert_shown_output(cluster: Cluster, topic: str) -> None:
+    """Type the `console` blocks of a section. Each line that they show has to be printed, in that order, apart from
+    figures and devices. "..." stands for lines that the page leaves out."""
+    blocks = re.findall(r"^ *```console\n(.*?)^ *```$", manual_text(topic), re.MULTILINE | re.DOTALL)
+    assert blocks, topic
+    for typed in (one for block in blocks for one in commands(textwrap.dedent(block))):
+        said = type_at_terminal(cluster, typed.text, ANSWERS)
+        print(f"$ {typed.text}\n{said.out}")
+        rest = _without_figures(said.out)
+        for line in (_without_figures(one) for one in typed.shown if one.strip() not in ("", "...")):
+            assert line in rest, f"{topic}: `{typed.text}` does not print: {line}"
+            rest = rest.partition(line)[2]
