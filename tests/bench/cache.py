@@ -25,6 +25,8 @@ from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, PLAIN_DISK, Se
 
 LAYOUT_SECONDS = 600
 CACHES = {"with a cache": "/dev/ubdd", "with a cheap SSD": "/dev/ubde"}
+SMALL_FILES, SAVES = 200, 40
+"""More than on a working day, because the login would otherwise take much of the time."""
 CACHED_SAMBA = "and a cache"
 LOADS = (
     Load("small files", "files", Desk.write_small_files, {BOTH_SERVE: 1.2, ONE_SERVES: 2.5}),
@@ -49,7 +51,7 @@ def measure(pair: Cluster, layout: str, progress: Progress) -> str:
 
     def work(name: str, server: Server) -> None:
         progress.now(name)
-        desk = Desk(pair, server, f"day{len(results)}")
+        desk = Desk(pair, server, f"day{len(results)}", SMALL_FILES, SAVES)
         day.smbclient(pair, server, [f"mkdir {desk.folder}"])
         results[name] = [load.run(desk) for load in LOADS]
 

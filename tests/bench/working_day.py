@@ -89,6 +89,8 @@ class Desk:
     pair: Cluster
     server: Server
     folder: str
+    small_files: int = SMALL_FILES
+    saves: int = SAVES
 
     @property
     def node(self) -> str:
@@ -115,7 +117,7 @@ class Desk:
 
     def write_small_files(self) -> Result:
         name = day.local_file(self.pair, 4)
-        return Result(SMALL_FILES, self.type(*(f"put {name} {number}" for number in range(SMALL_FILES))))
+        return Result(self.small_files, self.type(*(f"put {name} {number}" for number in range(self.small_files))))
 
     def copy_large_file(self) -> Result:
         return Result(LARGE_MIB, self._copy_as_explorer(LARGE_MIB << 10, ["copied"]))
@@ -149,7 +151,7 @@ class Desk:
         name = day.local_file(self.pair, 100)
         self.type(f"put {name} letter")
         save = (f"put {name} new.tmp", "rename letter old.tmp", "rename new.tmp letter", "del old.tmp")
-        return Result(SAVES, self.type(*save * SAVES))
+        return Result(self.saves, self.type(*save * self.saves))
 
     def work_together(self) -> Result:
         """dbench plays NetBench's recording. Each user has a connection of the kernel's cifs, at the addresses in turn."""
