@@ -52,7 +52,7 @@ def test_a_locked_file(pair):
     on_client(pair, "mkdir /mnt/office && seq 900 >/mnt/office/Budget.xlsx && cat >/run/hold.py", stdin=HOLD)
     on_client(pair, "mount --mkdir -t cifs -o user=bob,password=his-word,nolease,nosharesock //10.99.0.50/files /held")
     on_client(pair, "systemd-run --collect --unit hold python3 /run/hold.py /held/office/Budget.xlsx")
-    until(lambda: "locked" in type_here(pair, "orchestrate clients budget").out, "the lock is listed")
+    until(lambda: "locked" in type_here(pair, "orchestrate clients budget --user bob").out, "his lock is listed")
     assert_shown_output(pair, "everyday#Who has this file open?")
     assert_shown_output(pair, "everyday#Freeing a locked file")
     pair.sh(CLIENT, "systemctl kill -s KILL hold; umount -l /held")
