@@ -102,8 +102,9 @@ class BackupNode:
 
     @property
     def shell(self) -> NodeShell:
-        """A shell on the node with the functions of `view.sh`."""
-        return NodeShell(self.remote.transport, self.node, self._script())
+        """A shell on the node with the functions of `view.sh`. Each call renews the backup, because the calls of
+        `renew_forever` need sessions of their own, which an overloaded node opens too late."""
+        return NodeShell(self.remote.transport, self.node, self._script("renew"))
 
     async def call(self, what: str, *call: str, stdin: bytes | None = None) -> str:
         """Call a function of `view.sh` on the node, and return its output. See NodeShell."""
@@ -134,8 +135,8 @@ class BackupNode:
         while True:
             await anyio.sleep(RENEW_SECONDS)
             if self.has_begun:
-                renew = ("sh", "-c", self._script("renew"))
-                await run_program(self.remote.transport, self.node, renew, effect=CommandEffect.IDEMPOTENT, limit=10.0)
+                renew, effect = ("sh", "-c", self._script("renew")), CommandEffect.IDEMPOTENT
+                await run_program(self.remote.transport, self.node, renew, effect=effect, limit=PATIENCE_SECONDS)
 
     async def end(self) -> None:
         """Thaw, stop the command, and remove the snapshots. Raises StepFailedError."""

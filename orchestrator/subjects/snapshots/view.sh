@@ -26,7 +26,7 @@ leave_to() { # PID. On stdin: the script with which that process asks `is_valid`
 	printf '%s %s\n' "$1" "$clock" >"$notes/keeper.new" && mv "$notes/keeper.new" "$notes/keeper"
 }
 still_ours() { is_ours || { printf 'the backup was given up here, because it was not renewed\n' >&2; return 1; }; }
-renew() { is_ours && seconds && printf '%s\n' "$clock" >"$notes/renewed.new" && mv "$notes/renewed.new" "$notes/renewed"; }
+renew() { is_ours && seconds && printf '%s\n' "$clock" >"$notes/renewed.$$" && mv "$notes/renewed.$$" "$notes/renewed"; } # two may run at once
 
 alone() { # FUNCTION ARGS...: one at a time
 	mkdir -p "$ROOM/backup-notes" "$ROOM/backup" && chmod 700 "$ROOM/backup-notes" "$ROOM/backup" || return
