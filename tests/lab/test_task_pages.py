@@ -18,7 +18,10 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory):
-    with office(tmp_path_factory.mktemp("pages"), day.BOTH_SERVE) as (made, _):
+    folder = tmp_path_factory.mktemp("pages")
+    with office(folder, day.BOTH_SERVE) as (made, _), pytest.MonkeyPatch.context() as patch:
+        patch.setenv("HOME", str(folder))
+        patch.setenv("XDG_STATE_HOME", str(folder))
         yield made
 
 
