@@ -6,6 +6,7 @@ that it does not know. The copies are in memory, and have only the options that 
 
 from __future__ import annotations
 
+import ctypes
 import os
 import re
 import shlex
@@ -37,6 +38,16 @@ PROXY_COMMAND_MARK = "|"
 """Marks a ProxyCommand among the values of ProxyJump. Of these two options, the one that comes first counts."""
 DEPTH = 16  # files that include one another; as in ssh
 
+MFD_CLOEXEC = 1
+
+
+def _file_in_memory() -> int:
+    """It needs no room on a disk, which may be full. conda's Python lacks `os.memfd_create`. Raises OSError."""
+    descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(b"ssh_config", MFD_CLOEXEC)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return descriptor
+
 
 class SshConfigShim:
     """Copies of configuration files, with the same lines at the same numbers. They are gone when `held` is closed.
@@ -67,7 +78,7 @@ class SshConfigShim:
             raise ValueError(f"{path}: too many files include one another (Include)")
         lines = enumerate(path.read_text(errors="replace").split("\n"), 1)
         text = "\n".join(self._rewrite_line(line, f"{path} line {number}", folder, depth) for number, line in lines)
-        copy = os.memfd_create("ssh_config")
+        copy = _file_in_memory()
         self._held.callback(os.close, copy)
         with os.fdopen(os.dup(copy), "w", errors="replace") as file:  # in the locale's encoding, as asyncssh reads it
             file.write(text)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import select
 import signal
 import socket
 import subprocess
@@ -78,13 +77,13 @@ class Process:
         """SIGTERM: its exit code, and the seconds it took. Those in which it only waited for a core, which others had,
         do not count."""
         queued = waited = self._queued()
-        gone = os.pidfd_open(self.process.pid)
+        peek = os.WEXITED | os.WNOHANG | os.WNOWAIT  # its entry in /proc stays
         began = time.monotonic()
         self.process.send_signal(signal.SIGTERM)
-        while not select.select([gone], [], [], 0.01)[0] and time.monotonic() < began + PATIENCE:
+        while not os.waitid(os.P_PID, self.process.pid, peek) and time.monotonic() < began + PATIENCE:
+            time.sleep(0.005)
             waited = max(waited, self._queued())
         took = time.monotonic() - began
-        os.close(gone)
         return self.process.wait(0.1), took - (waited - queued)
 
     def over(self) -> None:
