@@ -49,7 +49,7 @@ from states.subjects.drift.problems import standing_problems
 from states.subjects.drift.service_leftovers import service_record_steps
 from states.subjects.fencing.take_over import take_over_by_quorum, take_over_from_leaving_node, take_over_from_lost_node
 from states.subjects.growth.plan import add_growth_steps
-from states.subjects.installation.plan import decide_installation, refuse_first_installation
+from states.subjects.installation.plan import decide_installation
 from states.subjects.quorum.plan import add_tie_breaker_steps
 from states.subjects.splitbrain.plan import decide_recovery_step
 from states.subjects.upgrade.plan import conversion_steps, decide_module_and_files, renewal_steps
@@ -62,7 +62,6 @@ def decide(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Decision:
         return decide_address_move(run, goal.empties)
     first = (
         _wait_for_record_of_disk_use(run)
-        or refuse_first_installation(run)
         or decide_module_and_files(run)
         or _if_any(record_missing_safeguard_steps(run))
     )

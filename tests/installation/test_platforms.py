@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -12,10 +13,14 @@ from io import BytesIO
 import certifi
 import pytest
 from attrs import evolve
+from packaging.specifiers import SpecifierSet
 
+from orchestrator.errors import ConfigError
+from orchestrator.subjects.installation import wheels
 from orchestrator.subjects.installation.parse import ExpectedInstallation, installation_facts
-from orchestrator.subjects.installation.program import _certificate_files, program_digest, tag_fits
+from orchestrator.subjects.installation.program import _certificate_files, _libraries, program_digest
 from orchestrator.subjects.installation.steps import program_archive
+from orchestrator.subjects.installation.wheels import tag_fits
 from orchestrator.text.output_sections import OutputSections
 from states.planning.plan import build_plan
 from states.subjects.installation.facts import NodePlatform
@@ -23,6 +28,8 @@ from states.subjects.installation.problems import installation_alarms
 from states.subjects.installation.steps import COPY_PROGRAM
 from tests.installation.settings_support import SERVICE, written
 from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, bare, changed, installed, repaired, with_tickets
+
+FITTING = "cp311-abi3-manylinux_2_28_ppc64le"
 
 
 def seen(config, lines):
@@ -33,36 +40,79 @@ def seen(config, lines):
 @pytest.mark.parametrize(
     ("tag", "fits"),
     [
-        ("manylinux_2_28_aarch64", True),
-        ("manylinux_2_5_aarch64", True),
-        ("manylinux2014_aarch64", True),
-        ("manylinux_2_34_aarch64", False),
-        ("manylinux_2_28_x86_64", False),
-        ("musllinux_1_2_aarch64", False),
+        ("cp311-abi3-manylinux_2_28_aarch64", True),
+        ("cp39-abi3-manylinux_2_5_aarch64", True),
+        ("cp311-abi3-manylinux_2_34_aarch64.manylinux2014_aarch64", True),
+        ("cp311-abi3-manylinux_2_34_aarch64", False),
+        ("cp311-abi3-manylinux_2_28_x86_64", False),
+        ("cp311-abi3-musllinux_1_2_aarch64", False),
+        ("cp315-abi3-manylinux_2_28_aarch64", False),
+        ("cp315-abi3.abi3t-manylinux_2_28_aarch64", False),
+        ("cp311-cp311-manylinux_2_28_aarch64", False),
     ],
 )
-def test_processor_and_libc_are_compared(tag, fits):
+def test_python_processor_and_libc_are_compared(tag, fits):
     assert tag_fits(tag, NodePlatform("aarch64", "glibc", "2.28", "0")) is fits
 
 
-def test_a_node_with_another_processor_gets_its_wheel(tmp_path):
-    config, line = written(tmp_path, SERVICE), "platform ppc64le glibc 2.28"
-    assert seen(config, f"{line} 999.0").wheel_to_fetch == "", "its own package will do"
-    facts = changed(bare(SERVING), OTHER, installation=seen(config, f"{line} 3.4"))
-    plan = build_plan(GOAL, facts)
-    assert plan.items == ()
-    assert "3.11 --platform manylinux_2_28_ppc64le" in plan.refused.remedy
-    (tmp_path / "wheels").mkdir()
-    for machine in ("armv7l", "ppc64le"):
-        name = f"cryptography-{metadata.version('cryptography')}-cp311-abi3-manylinux_2_28_{machine}.whl"
-        with zipfile.ZipFile(tmp_path / "wheels" / name, "w") as wheel:
-            wheel.writestr(f"cryptography/{machine}.abi3.so", "")
-    assert seen(config, f"{line} 3.4").wheel_to_fetch == ""
-    upload = program_archive(config, facts.node(OTHER))
-    with tarfile.open(fileobj=BytesIO(upload)) as archive:
+@pytest.fixture
+def index(tmp_path, monkeypatch):
+    """The only place in which pip finds packages."""
+    monkeypatch.setattr(wheels, "_folder_of_installation", lambda: None)
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("PIP_FIND_LINKS", str(tmp_path / "index"))
+    (tmp_path / "index").mkdir()
+    return tmp_path / "index"
+
+
+def write_wheels(folder):
+    name = f"cryptography-{metadata.version('cryptography')}"
+    for tag in ("cp311-abi3-manylinux_2_28_armv7l", "cp315-abi3-manylinux_2_28_ppc64le", FITTING):
+        with zipfile.ZipFile(folder / f"{name}-{tag}.whl", "w") as wheel:
+            wheel.writestr(f"cryptography/{tag}.abi3.so", "")
+            wheel.writestr(f"{name}.dist-info/WHEEL", f"Wheel-Version: 1.0\nTag: {tag}\n")
+            wheel.writestr(
+                f"{name}.dist-info/METADATA",
+                f"Metadata-Version: 2.1\nName: cryptography\nVersion: {metadata.version('cryptography')}\n",
+            )
+
+
+def compiled_modules(config, own_package="3.4"):
+    """What a node with another processor is sent."""
+    facts = changed(bare(SERVING), OTHER, installation=seen(config, f"platform ppc64le glibc 2.28 {own_package}"))
+    with tarfile.open(fileobj=BytesIO(program_archive(config, facts.node(OTHER)))) as archive:
         names = archive.getnames()
-    assert [name for name in names if name.endswith(".so")] == ["cryptography/ppc64le.abi3.so"]
-    assert not [name for name in names if name.startswith("fixtures")]
+    assert not [name for name in names if name.startswith(("fixtures", "pip"))]
+    return [name for name in names if name.endswith(".so")]
+
+
+def test_the_wheel_for_a_node_is_downloaded_once(tmp_path, index):
+    config = written(tmp_path, SERVICE)
+    write_wheels(index)
+    assert compiled_modules(config) == [f"cryptography/{FITTING}.abi3.so"]
+    shutil.rmtree(index)
+    assert compiled_modules(config) == [f"cryptography/{FITTING}.abi3.so"]
+
+
+def test_a_failed_download_names_the_command_and_the_folder(tmp_path, index):
+    config = written(tmp_path, SERVICE)
+    compiled_modules(config, own_package="999.0")  # the node's own package will do
+    with pytest.raises(
+        ConfigError, match=r"No matching distribution.*\n.* 3.11 --platform=manylinux_2_28_ppc64le"
+    ) as failed:
+        compiled_modules(config)
+    assert f"into {tmp_path / 'wheels'}," in str(failed.value)
+    write_wheels(tmp_path / "wheels")
+    assert compiled_modules(config) == [f"cryptography/{FITTING}.abi3.so"]
+
+
+def test_each_library_that_a_node_gets_runs_on_its_python():
+    too_new = {
+        name: needs
+        for name, library in _libraries().items()
+        if "3.11.2" not in SpecifierSet(needs := library.metadata.get("Requires-Python", ""))
+    }
+    assert too_new == {}
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from fixtures.node_wheel import DEBIAN_12
 from orchestrator.config import load
 from orchestrator.config.digest import config_digest
 from orchestrator.errors import ConfigError
@@ -22,6 +23,7 @@ from orchestrator.layers.profiles import profile_of
 from orchestrator.subjects.installation.hand_over import hand_over_files
 from orchestrator.subjects.installation.program import packed_program, program_digest
 from orchestrator.subjects.installation.settings import settings_files
+from orchestrator.subjects.installation.wheels import wheel_for_node
 from orchestrator.supervisor import config_change_alarm
 from orchestrator.text.write_toml import toml_value
 from tests.installation.settings_support import GFS2, NODES, SERVICE, on_a_node, written
@@ -150,7 +152,8 @@ def test_what_cannot_work_is_refused(tmp_path, old, new, said):
 def test_the_packed_program_runs_with_nothing_else_but_cffi(tmp_path):
     import _cffi_backend
 
-    with tarfile.open(fileobj=BytesIO(packed_program())) as archive:
+    packed = packed_program(wheel_for_node(written(tmp_path, SERVICE), DEBIAN_12))
+    with tarfile.open(fileobj=BytesIO(packed)) as archive:
         for entry in archive:
             (tmp_path / entry.name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / entry.name).write_bytes(archive.extractfile(entry).read())
@@ -162,4 +165,4 @@ def test_the_packed_program_runs_with_nothing_else_but_cffi(tmp_path):
     )
     done = subprocess.run([sys.executable, "-S", "-c", code], cwd=tmp_path, capture_output=True, text=True)
     assert done.stdout.split()[:1] == [program_digest()], done.stderr
-    assert abs(int(done.stdout.split()[1]) - len(packed_program()) // 2**20) <= 1, "a node can install the other one"
+    assert abs(int(done.stdout.split()[1]) - len(packed) // 2**20) <= 1, "a node can install the other one"

@@ -58,7 +58,7 @@ look_python() { # Python is started only if the one that was noted is gone
 find_python() { # into $python, and $python_found: LINK FILE CFFI PROCESSOR LIBC LIBC-VERSION CRYPTOGRAPHY-VERSION
 	python_lacks='lacks python3
 lacks _cffi_backend'
-	for python in python3 python3.14 python3.13 python3.12 python3.11; do
+	for python in python3 python3.15 python3.14 python3.13 python3.12 python3.11; do
 		have $python || continue
 		python_found=$($python -I -c 'import os, platform, sys
 if sys.version_info < (3, 11): sys.exit(3)

@@ -98,11 +98,7 @@ def _add_platform_and_losses(found: Installation, said: dict[str, str], expected
         found = evolve(found, admits="other keys")
     if found.python_gone and found.program is Installed.SAME:
         found = evolve(found, program=Installed.OTHER)
-    if platform is None or found.program is Installed.SAME:
-        return found
-    from orchestrator.subjects.installation.program import download_command
-
-    return evolve(found, wheel_to_fetch=download_command(expected.config, platform))
+    return found
 
 
 def _reboot_note(words: list[str]) -> RebootNote | None:

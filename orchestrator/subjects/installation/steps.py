@@ -28,7 +28,8 @@ def _copy_program(out: OutgoingStep) -> list[str]:
 
 def program_archive(config: Config, node: NodeFacts) -> bytes:
     """Return an archive of this program, with the libraries that fit the node."""
-    from orchestrator.subjects.installation.program import packed_program, wheel_for_node
+    from orchestrator.subjects.installation.program import packed_program
+    from orchestrator.subjects.installation.wheels import wheel_for_node
 
     found = node.installation
     return packed_program(wheel_for_node(config, found.platform) if found and found.platform else None)

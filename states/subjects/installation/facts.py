@@ -74,7 +74,6 @@ class Installation:
     lacks: tuple[str, ...] = ()
     reboot_note: RebootNote | None = None
     platform: NodePlatform | None = None
-    wheel_to_fetch: str = ""  # the command that fetches a library for that platform; "" if none is missing
     keys_gone_from: str = ""  # the authorized_keys that has lost our lines
     python_gone: str = ""  # the interpreter that the program was installed for
     settings_digest: str = ""  # of the cluster.toml that its supervisor has

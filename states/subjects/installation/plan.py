@@ -34,29 +34,10 @@ def decide_installation(run: RunState) -> Decision | None:
     return admit_steps(run, goal.resources[0], steps) if steps else None
 
 
-def refuse_first_installation(run: RunState) -> Refused | None:
-    """Before any change, if a node could not get its supervisor. A pair that has supervisors is served first."""
-    installed = any(node.installation and node.installation.cluster for node in run.facts.nodes)
-    if not run.goal.on_nodes or installed or not installs(run.goal):
-        return None
-    return next(filter(None, map(_refuse_other_platform, run.facts.nodes)), None)
-
-
 def installs(goal: Goal) -> bool:
     """A run to this goal gives the nodes its cluster.toml."""
     partial = goal.leaves_installation or goal.only or goal.consents or any(one.to for one in goal.resources)
     return not (goal.unasked or goal.direction is Direction.DOWN or not goal.cluster or partial)
-
-
-def _refuse_other_platform(node: NodeFacts) -> Refused | None:
-    found = node.installation
-    if found is None or found.platform is None or not found.wheel_to_fetch:
-        return None
-    has = f"{found.platform.machine} with {found.platform.libc} {found.platform.libc_version}"
-    fetch = ManualTask(ManualTaskKind.EDIT_CONFIG, f"on this machine, type `{found.wheel_to_fetch}`")
-    seen = f"{node.name} is {has}, and cannot load this machine's Python library cryptography"
-    what = f"install orchestrate on {node.name}"
-    return Refused("layer-failed", what, seen, Advice(command=UP, first=fetch), RefusalKind.FAILED)
 
 
 def _refuse_unfit_node(goal: Goal, node: NodeFacts, found: Installation) -> Refused | None:
@@ -68,8 +49,6 @@ def _refuse_unfit_node(goal: Goal, node: NodeFacts, found: Installation) -> Refu
         seen = f"{node.name} lacks {', '.join(found.lacks)}"
         seen += " (Python has to be 3.11 or newer)" if "python3" in found.lacks else ""
         return Refused("layer-failed", what, seen, advise_install_or_repair(node, by_hand), RefusalKind.FAILED)
-    if (refused := _refuse_other_platform(node)) is not None:
-        return refused
     ours = found.cluster in ("", goal.cluster) or any(map(goal.resources.find, found.resources))
     if ours or not goal.hand_over:
         return None
