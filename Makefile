@@ -9,8 +9,7 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 unexport PYTHONDONTWRITEBYTECODE # the tests start the program thousands of times: it is compiled once
 export PATH := $(PATH):/usr/local/sbin:/usr/sbin:/sbin
 
-# Debian's Python, if it is new enough: the tests take a quarter less time than with one that pyenv has built.
-PYTHON ?= $(shell /usr/bin/python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo /usr/bin/python3 || echo python3)
+PYTHON ?= python3
 PY := .venv/bin/python
 PYTEST := $(PY) -m pytest $(PYTEST_ARGS)
 INSTALLED := .venv/installed
@@ -217,10 +216,11 @@ $(INSTALLED): pyproject.toml
 	@eval "$$SHELL_HELPERS"
 	if ! $(PYTHON) -c 'import venv, ensurepip' 2>/dev/null; then apt_install 'to make .venv' python3 python3-venv; fi
 	$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || {
-		echo "make: Python 3.11 or newer is needed, $(PYTHON) is $$($(PYTHON) -V 2>&1); name another: make PYTHON=python3.11" >&2; exit 2; }
+		echo "make: Python 3.11 or newer is needed, $(PYTHON) is $$($(PYTHON) -V 2>&1); name another: make PYTHON=python3.15" >&2; exit 2; }
 	echo "make: installing into .venv"
 	$(PYTHON) -m venv --clear .venv
 	$(PY) -m pip install -q -e '.[lab,test,dev,site]' </dev/null
+	$(PY) -m fixtures.node_wheel
 	echo "$$(pwd -P) $$($(PY) -V)" >$@
 
 $(TOOLS): Makefile | $(INSTALLED)
