@@ -400,15 +400,18 @@ TAR_FILTER_ARGUMENTS: dict[str, Any] = {"filter": _tar_filter_keeping_mode} if h
 
 def _safe_tar_members(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
     """Yield the members of a tar archive. Raises StepFailedError for a member that leads out of the folder, because
-    this program writes no such member."""
-    links: set[PurePosixPath] = set()
+    this program writes no such member. A hard link to a symbolic link becomes a second symbolic link, because newer
+    Pythons would link to the file that it points at."""
+    links: dict[PurePosixPath, str] = {}
     for member in tar.getmembers():
         for name in (member.name, *((member.linkname,) if member.islnk() else ())):
             path = PurePosixPath(name)
-            if path.is_absolute() or ".." in path.parts or links.intersection(path.parents):
+            if path.is_absolute() or ".." in path.parts or links.keys() & path.parents:
                 raise StepFailedError(f"{member.name!r} leads out of the folder: this is not an archive of saved files")
+        if member.islnk() and PurePosixPath(member.linkname) in links:
+            member.type, member.linkname = tarfile.SYMTYPE, links[PurePosixPath(member.linkname)]
         if member.issym():
-            links.add(PurePosixPath(member.name))
+            links[PurePosixPath(member.name)] = member.linkname
         yield member
 
 
