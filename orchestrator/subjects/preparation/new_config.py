@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from ipaddress import IPv4Interface, IPv6Interface
-from itertools import count
-from os.path import commonprefix
+from itertools import count, takewhile
 
 from attrs import field, frozen
 
@@ -83,7 +82,8 @@ class NewPair:
 def default_name(nodes: list[str]) -> str:
     """Derive a cluster name from the names of the nodes, such as "nas" for nas01 and nas02, or else return "files"."""
     short = [node.partition(".")[0] for node in nodes]
-    shared = re.sub(r"[\d_-]+$", "", commonprefix(short))  # noqa: RUF071 - names, not paths
+    alike = takewhile(lambda letters: len(set(letters)) == 1, zip(*short, strict=False))
+    shared = re.sub(r"[\d_-]+$", "", "".join(letters[0] for letters in alike))
     return shared[:LONGEST_CLUSTER_NAME] if len(shared) > 1 and shared not in short else "files"
 
 
