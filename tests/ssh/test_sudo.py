@@ -9,6 +9,7 @@ import os
 import pty
 import shlex
 import signal
+import subprocess
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -202,11 +203,12 @@ with ProgressScreen(quiet=False, log=None):  # as in `up`: it must not erase the
 
 def on_a_terminal(server: Sshd, *typed: bytes) -> tuple[int, str]:
     """Exit code and screen of a program that reaches two nodes. `typed`: the answers, at | on the screen."""
-    child, terminal = pty.fork()
-    if child == 0:
-        signal.signal(signal.SIGINT, signal.SIG_DFL)  # it is ignored in tests that a script starts in the background
-        words = ["-W", "ignore", "-c", ON_A_TERMINAL, str(server.folder), str(server.port), server.user]
-        os.execv(sys.executable, [sys.executable, *words])  # noqa: S606
+    terminal, its_end = pty.openpty()
+    words = ["-W", "ignore", "-c", ON_A_TERMINAL, str(server.folder), str(server.port), server.user]
+    # SIGINT is ignored in tests that a script starts in the background
+    command = ["setsid", "--ctty", "env", "--default-signal=INT", "PYTHON_COLORS=0", sys.executable, *words]
+    child = subprocess.Popen(command, stdin=its_end, stdout=its_end, stderr=its_end)
+    os.close(its_end)
     screen = b""
     answers = iter(typed)
     try:
@@ -216,8 +218,8 @@ def on_a_terminal(server: Sshd, *typed: bytes) -> tuple[int, str]:
                 os.write(terminal, next(answers))
                 screen += b"|"
     except OSError:  # the terminal's end
-        _, status = os.waitpid(child, 0)
-    return os.waitstatus_to_exitcode(status), screen.decode()
+        os.close(terminal)
+    return child.wait(), screen.decode()
 
 
 def test_asked_once_on_the_terminal_and_not_shown(new_node: Callable[[str], Sshd]) -> None:
