@@ -66,12 +66,19 @@ def count_on_node(lab: Lab, node: str, seconds: int) -> Cost:
     return cost_between(f"cpu {first}", f"cpu {last}", seconds)
 
 
+def python_of_release(source: Path, venv: Path) -> str:
+    """Debian's Python with the libraries of an earlier release, which could not set up nodes from Python 3.15."""
+    subprocess.run(["/usr/bin/python3", "-m", "venv", "--without-pip", venv], check=True)
+    subprocess.run([sys.executable, "-m", "pip", "--python", venv, "install", "-q", source], check=True)
+    return str(venv / "bin/python")
+
+
 def program_of_commit(commit: str, folder: Path) -> tuple[str, ...]:
     """The words that start the `orchestrate` of that commit."""
     folder.mkdir()
     packed = subprocess.run(["git", "archive", commit], cwd=Path(__file__).parents[2], capture_output=True, check=True)
     subprocess.run(["tar", "-x", "-C", folder], input=packed.stdout, check=True)
-    return "env", f"PYTHONPATH={folder}", sys.executable, "-P", "-m", "orchestrator"
+    return "env", f"PYTHONPATH={folder}", python_of_release(folder, folder / ".venv"), "-P", "-m", "orchestrator"
 
 
 @contextmanager
