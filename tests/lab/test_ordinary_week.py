@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import json
 import re
 import subprocess
 import time
@@ -14,6 +15,8 @@ from fixtures.lab.containers import containers
 from fixtures.lab.layout import CLIENT
 from fixtures.torture.versioned_server import BACKUP, START_REPOSITORY
 from orchestrator.subjects.versions.paths import format_time
+from orchestrator.subjects.versions.places import REPORT_FILE
+from states.subjects.versions.room import PoolLevel, PoolUse
 from tests.lab.cluster import N1, N2
 from tests.lab.office import ALERTS, alerts, raised_alerts, until
 from tests.lab.ransomware_support import (
@@ -164,6 +167,12 @@ def save_formats_again(pair, editions):
     pair.lab.run(serving(pair), f"rm -r {top}", check=True, timeout=900)
 
 
+def pools_have_room(pair):
+    """Before the newest version gives way, a guard may take four minutes to rule out ransomware. A real night has them."""
+    reports = (json.loads(text.partition(" ")[2]) for text in pair.both(f"cat {REPORT_FILE}").values())
+    return all(PoolUse(**report["volume"]["use"]).room() < PoolLevel.SHORT for report in reports)
+
+
 def test_the_working_week(editions, pair):
     save_formats_again(pair, editions)
     fill_to(pair, 62)
@@ -171,6 +180,7 @@ def test_the_working_week(editions, pair):
     began = time.monotonic()
     for day in range(6):
         office_work(pair, CLIENT, "day", "/mnt/work", str(day))
+        until(lambda: pools_have_room(pair), "the guards have made room")
         take(pair)
         run_well(pair, "backups", "now")
         print(f"day {day}: {used_percent(pair)} % full, {len(listed(pair))} versions, {time.monotonic() - began:.0f} s")
