@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 import sys
@@ -102,7 +103,12 @@ def test_a_failed_download_names_the_command_and_the_folder(tmp_path, index):
     ) as failed:
         compiled_modules(config)
     assert f"into {tmp_path / 'wheels'}," in str(failed.value)
-    write_wheels(tmp_path / "wheels")
+    write_wheels(index)
+    (elsewhere := tmp_path / "elsewhere").mkdir()
+    typed = re.search(r"PyPI, type: python3 (.*)", str(failed.value))[1]
+    subprocess.run(f"{sys.executable} {typed}", shell=True, cwd=elsewhere, check=True)  # noqa: S602
+    shutil.rmtree(index)
+    shutil.copytree(elsewhere, tmp_path / "wheels", dirs_exist_ok=True)
     assert compiled_modules(config) == [f"cryptography/{FITTING}.abi3.so"]
 
 

@@ -50,12 +50,12 @@ def wheel_for_node(config: Config, node: NodePlatform) -> Path | None:
             return download(kept, node)
         except (OSError, subprocess.SubprocessError) as error:
             said = (getattr(error, "stderr", None) or str(error)).strip().splitlines()[-1]
-            by_hand = shlex.join(("python3", *_pip_arguments(beside_config, node)))
+            by_hand = shlex.join(("python3", *_pip_arguments(Path(), node)))
             raise ConfigError(
                 f"on_nodes: a node with {node.machine} and {node.libc} {node.libc_version} needs its own build of the"
                 f" Python library {LIBRARY}, and the download failed: {said}\n"
                 f"  On a machine that reaches PyPI, type: {by_hand}\n"
-                f"  Put the file into {beside_config}, then type: `orchestrate up`"
+                f"  Put the downloaded file into {beside_config}, then type: `orchestrate up`"
             ) from error
 
 
