@@ -168,7 +168,7 @@ def save_formats_again(pair, editions):
 
 
 def pools_have_room(pair):
-    """Before the newest version gives way, a guard may take four minutes to rule out ransomware. A real night has them."""
+    """Before the newest version gives way, a guard may take four minutes to rule out ransomware. A real night is longer."""
     reports = (json.loads(text.partition(" ")[2]) for text in pair.both(f"cat {REPORT_FILE}").values())
     return all(PoolUse(**report["volume"]["use"]).room() < PoolLevel.SHORT for report in reports)
 

@@ -81,7 +81,7 @@ class Process:
         began = time.monotonic()
         self.process.send_signal(signal.SIGTERM)
         while not os.waitid(os.P_PID, self.process.pid, peek) and time.monotonic() < began + PATIENCE:
-            time.sleep(0.005)
+            time.sleep(0.005)  # between two readings of /proc; conda's Python has no pidfd to wait on
             waited = max(waited, self._queued())
         took = time.monotonic() - began
         return self.process.wait(0.1), took - (waited - queued)
