@@ -80,6 +80,21 @@ def test_a_failed_deletion_is_no_alarm_once_the_pool_has_room(store, monkeypatch
     assert turn(one, monkeypatch)["own_failure"] == ""
 
 
+@pytest.mark.parametrize(
+    ("during_deletion", "after_it", "ends"),
+    [(use(4), use(20), False), (use(4), use(4), True), (use(0.5), use(20), True)],
+)
+def test_a_backup_gives_way_only_if_the_last_version_has_freed_too_little(
+    store, monkeypatch, during_deletion, after_it, ends
+):
+    """A version is no longer listed while the pool still takes its room back."""
+    monkeypatch.setattr(guard, "backup_snapshot_time", Mock(return_value=NOW))
+    monkeypatch.setattr(guard, "end_backup", Mock())
+    store.read_volume.return_value = volume(after_it)
+    guard.PoolGuard(SETTINGS, ONE, store)._guard(volume(during_deletion))
+    assert guard.end_backup.called is ends
+
+
 def test_a_failure_to_resume_devices_is_no_alarm_once_lvm_has_worked_again(store, monkeypatch):
     one = guard.PoolGuard(SETTINGS, ONE, store)
     places.LVM_LOCK_FILE.write_text("busy\n")

@@ -213,9 +213,9 @@ class PoolGuard:
 
     def _guard(self, volume: ThinVolume | None) -> None:
         action = self._choose(volume)
-        if action.ends_backup:
-            end_backup(self.settings.resource)
-        if action.delete is not None:
+        if action.ends_backup and volume is not None and volume.use.room() is PoolLevel.LAST:
+            end_backup(self.settings.resource)  # it cannot wait for a deletion that still runs
+        if action.delete is not None or action.ends_backup:
             self._releasing.start(self._release_one)
         else:
             self._releasing.failure = ""
@@ -331,10 +331,12 @@ class PoolGuard:
         self.store.activate_volume()
 
     def _release_one(self) -> None:
-        """Delete one version to free room. This decides again, because the loop may have read the pool before the last
-        version had given its room back."""
+        """Delete one version, or end the backup, to free room. This decides again, because the loop may have read the
+        pool before the last version had given its room back."""
         volume = self.store.read_volume()
         action = self._choose(volume)
+        if action.ends_backup:
+            end_backup(self.settings.resource)
         if action.delete is None or volume is None:
             return
         has_expired = action.delete in self._expired(self.store.active_versions(), time.time())

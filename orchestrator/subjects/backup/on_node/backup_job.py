@@ -112,7 +112,8 @@ class Backup(NodeJob):
     def _explained(self, error: Exception) -> Exception:
         """Any error may follow from a lost snapshot."""
         if self.keeper.returncode is None and not self._is_view_valid():
-            return JobError("snapshot", "clients changed more than the snapshot had room for, or it was removed")
+            seen = "clients changed more than the snapshot had room for, or it was removed"
+            return JobError("snapshot", f"{seen}. To see what takes the room, type: orchestrate room")
         return error
 
     def _is_view_valid(self) -> bool:
