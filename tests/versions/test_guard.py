@@ -95,6 +95,18 @@ def test_a_backup_gives_way_only_if_the_last_version_has_freed_too_little(
     assert guard.end_backup.called is ends
 
 
+@pytest.mark.parametrize(
+    ("free_percent", "is_freeing", "is_stopped"), [(4, True, False), (4, False, True), (0.5, True, True)]
+)
+def test_writes_stop_for_the_version_before_ransomware_only_when_the_last_deletion_has_freed_too_little(
+    store, monkeypatch, free_percent, is_freeing, is_stopped
+):
+    monkeypatch.setattr(guard, "kept_versions", Mock(return_value=frozenset({1})))
+    monkeypatch.setattr(guard.BackgroundWork, "is_running", is_freeing)
+    store.read_volume.return_value, store.active_versions.return_value = volume(use(free_percent)), [1]
+    assert bool(turn(guard.PoolGuard(SETTINGS, ONE, store), monkeypatch)["stopped_by"]) is is_stopped
+
+
 def test_a_failure_to_resume_devices_is_no_alarm_once_lvm_has_worked_again(store, monkeypatch):
     one = guard.PoolGuard(SETTINGS, ONE, store)
     places.LVM_LOCK_FILE.write_text("busy\n")

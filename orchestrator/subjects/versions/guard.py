@@ -142,9 +142,10 @@ class PoolGuard:
             writers.install_free_room_program()
         notify("READY=1")
         while True:
+            is_freeing = self._releasing.is_running  # before the reading, which may then lack the freed room
             volume = self.store.read_volume()
             self._measure_speed(volume)
-            self._guard(volume)
+            self._guard(volume, is_freeing=is_freeing)
             has_news = places.CHANGED_FILE.exists() or self.protection.has_news or self.write_stop.has_news
             if has_news or time.monotonic() >= self._report_at:
                 self._do_routine(volume)
@@ -193,15 +194,15 @@ class PoolGuard:
         backup_at, marked = backup_snapshot_time(self.settings.resource), self.protection.marked(versions)
         return Snapshots(versions, kept, version_in_use(), frozenset(expired), backup_at, frozenset(marked))
 
-    def _choose(self, volume: ThinVolume | None) -> GuardAction:
+    def _choose(self, volume: ThinVolume | None, *, is_freeing: bool = False) -> GuardAction:
         if (
             volume is None
             or (room := volume.use.room_for_guard(unwritten_bytes(), self._bytes_per_second)) is PoolLevel.ENOUGH
         ):
             return GuardAction()
         rules, versions = self.settings.rules, self.store.active_versions()
-        there, policy = self._snapshots(versions), WhenFull(rules.when_full)
-        action = choose_guard_action(room, there, time.time(), rules.protect_days, policy)
+        there = evolve(self._snapshots(versions), is_freeing=is_freeing)
+        action = choose_guard_action(room, there, time.time(), rules.protect_days, WhenFull(rules.when_full))
         seconds_left = volume.use.bytes_above(PoolLevel.LAST) / max(self._bytes_per_second, 1)
         if (
             action.delete is None
@@ -211,8 +212,8 @@ class PoolGuard:
             return action
         return evolve(action, delete=None)
 
-    def _guard(self, volume: ThinVolume | None) -> None:
-        action = self._choose(volume)
+    def _guard(self, volume: ThinVolume | None, *, is_freeing: bool = False) -> None:
+        action = self._choose(volume, is_freeing=is_freeing)
         if action.ends_backup and volume is not None and volume.use.room() is PoolLevel.LAST:
             end_backup(self.settings.resource)  # it cannot wait for a deletion that still runs
         if action.delete is not None or action.ends_backup:

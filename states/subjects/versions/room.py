@@ -117,7 +117,7 @@ def parse_pool_status(sectors: int, status: str) -> PoolUse:
 class Snapshots:
     """What takes room in a pool. `kept`: the last versions before ransomware. `in_use`: by a restore. `expired`: they
     only wait for a quiet moment. `backup_at`: when a running backup has taken its snapshot. `marked`: the last
-    versions before mass changes."""
+    versions before mass changes. `is_freeing`: a deleted snapshot is no longer listed, but still gives its room back."""
 
     versions: Sequence[int]
     kept: frozenset[int] = frozenset()
@@ -125,6 +125,7 @@ class Snapshots:
     expired: frozenset[int] = frozenset()
     backup_at: int | None = None
     marked: frozenset[int] = frozenset()
+    is_freeing: bool = False
 
     def in_order_of_loss(self) -> list[int]:
         """Return the versions in the order in which they give way. The oldest one holds the most that no other has."""
@@ -168,7 +169,8 @@ def choose_guard_action(
         spare, stops = unprotected, room >= PoolLevel.SHORT and bool(in_order)
     elif policy is WhenFull.GIVE_WAY and there.kept:  # the others go early, so that a stop does not wait for them
         spare = [at for at in others if at != there.in_use]
-        stops = room is PoolLevel.LAST or (room is PoolLevel.SHORT and not spare and there.backup_at is None)
+        may_get_room = bool(spare) or there.backup_at is not None or there.is_freeing
+        stops = room is PoolLevel.LAST or (room is PoolLevel.SHORT and not may_get_room)
     else:
         spare, stops = in_order if room >= PoolLevel.SHORT else unprotected, False
     victim = next(iter(spare or (in_order if room is PoolLevel.LAST else ())), None)
