@@ -261,11 +261,12 @@ class _BlockComparison:
         left, right = ((site, "all" if site.viewed else "disk") for site in (victim, survivor))
         inodes = await to_thread.run_sync(_differing_inode_blocks, victim, survivor)
         differ = await _find_differing_blocks(left, right, (marked | inodes) - unseen)
-        replayed = {
-            site.node: await _find_differing_blocks((site, "all"), (site, "disk"), differ)
-            for site in (victim, survivor)
-            if site.viewed
-        }
+        replayed: dict[str, Extents] = {}
+
+        async def find_replayed(site: NodeDisk) -> None:
+            replayed[site.node] = await _find_differing_blocks((site, "all"), (site, "disk"), differ)
+
+        await run_concurrently(*(partial(find_replayed, site) for site in (victim, survivor) if site.viewed))
         return cls(differ, replayed, unseen)
 
     def blocks_changed_by(self, site: NodeDisk, marked: Extents) -> Extents:

@@ -57,17 +57,15 @@ walk_here() { # KEY WHERE
 	cd "$2" || return
 	stat -f -c "%S %T" . | gzip -1 >"$room/$1.block" || return
 	rm -f "$room/$1.whole"
-	# Packed at once, because /run is in memory.
+	# Packed at once, because /run is in memory. filefrag follows find closely, so that it finds each inode still in the cache.
 	{	{	find . -xdev \( \( -type f -size +0 -o -type d \) -fprint0 /proc/self/fd/3 -o -true \) \
 				-printf "%i\t%y\t%s\t%T@\t%C@\t%m\t%U:%G\t%P\0"
 			echo $? >"$room/$1.found"
 		} | gzip -1 >"$room/$1.list" && : >"$room/$1.whole"
-	} 3>&1 | gzip -1 >"$room/$1.names" || return
+	} 3>&1 | { xargs -0 filefrag -e -b512 2>/dev/null; cat >/dev/null; } | gzip -1 >"$room/$1.extents" || return
 	[ -e "$room/$1.whole" ] && read -r found <"$room/$1.found" || return
 	case $2 in "$room"/*) most=0 ;; *) most=1 ;; esac # files vanish while a server is at work; from a view nothing does
 	[ $found -le $most ] || return $found
-	gzip -dc <"$room/$1.names" | xargs -0 filefrag -e -b512 2>/dev/null | gzip -1 >"$room/$1.extents" || return
-	rm -f "$room/$1.names"
 	[ -n "$(gzip -dc <"$room/$1.list" 2>/dev/null | head -c 1)" ]
 }
 
