@@ -252,6 +252,13 @@ def test_shares_that_have_opened_are_tried_again_only_after_a_change(samba):
     assert not samba.refusals(shares)
 
 
+def test_hundreds_of_shares_are_tried_although_their_settings_fit_into_no_argument(samba):
+    shares = {f"project{number}": Share(options={"comment": "x" * 500, "a:b": "y" * 500}) for number in range(200)}
+    samba.serve(**shares)
+    assert samba.refusals(shares) == []
+    assert samba.sh("cat /run/orchestrate/share-trial.passed")
+
+
 def test_a_share_whose_section_we_begin_again_keeps_the_options_of_its_modules(samba):
     own = "[own]\npath = /srv/files\nvfs objects = recycle\nrecycle:repository = bin = 1\n[next]\nrecycle:touch = yes\n"
     samba.node.write("/root/own.conf", own)

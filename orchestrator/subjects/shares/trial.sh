@@ -11,8 +11,9 @@ try_shares() {
 	read_inputs "$@" || { printf '==untried\n'; return; }
 	[ ! -r "$folder.passed" ] || read -r passed <"$folder.passed"
 	[ "$when" = always ] || [ "$passed" != "$inputs" ] || return 0
-	timeout $((40 + $#)) flock "$folder.lock" unshare --net --ipc --pid --fork --kill-child \
-		sh -c "$script" sh "$folder" "$settings" "$@" >"$folder.$$" 2>&1 </dev/null
+	# The settings of 200 shares are too long for an argument.
+	printf '%s\n' "$settings" | timeout $((40 + $#)) flock "$folder.lock" unshare --net --ipc --pid --fork --kill-child \
+		sh -c "$script" sh "$folder" "$@" >"$folder.$$" 2>&1
 	case $? in
 	0) printf '%s\n' "$inputs" >"$folder.passed" ;;
 	1) rm -f "$folder.passed"; cat "$folder.$$" ;;

@@ -1,10 +1,10 @@
-# FOLDER SETTINGS [NAME PATH]...: starts an smbd that only this script can reach, and connects to each share. It runs in new namespaces.
+# FOLDER [NAME PATH]..., and an smb.conf on stdin: starts an smbd that only this script can reach, and connects to each share. It runs in new namespaces.
 # It ends with 1 if a share refuses, and with 2 if that could not be tried.
-folder=$1 settings=$2 result=0
-shift 2
+folder=$1 result=0
+shift
 trap 'rm -rf "$folder"' EXIT
 rm -rf "$folder" && mkdir -m 755 "$folder" "$folder/empty" && mkdir -m 700 "$folder/private" && ip link set lo up || exit 2
-printf '%s\n' "$settings" >"$folder/smb.conf" && cd / || exit 2
+cat >"$folder/smb.conf" && cd / || exit 2
 (
 	smbd -F --no-process-group --debug-stdout -s "$folder/smb.conf" >>"$folder/log" 2>&1
 	: >"$folder/ended"
