@@ -76,19 +76,37 @@ def access_of_user(config: Config, user: str, groups: Collection[str]) -> list[S
         name: _refusal_by_options(config, name, own) or _access_by_lists(config, name, own) for name in config.share
     }
     found = dict(direct)
-    for outer, inner in permutations(config.share, 2):
-        right, known = direct[outer].right, found[inner].right
-        wide, strict = config.share[outer], config.share[inner]
-        reaches = not wide.private and (right is Right.ADMIN or not strict.private) and lies_in(config, strict, wide)
-        if reaches and right and known is not None and right > known:
-            found[inner] = ShareAccess(inner, right, f"its folder lies in the share {outer}", direct[outer].entries)
+    for inner, outers in _shares_around(config).items():
+        for outer in outers:
+            right, known = direct[outer].right, found[inner].right
+            reaches = not config.share[outer].private and (right is Right.ADMIN or not config.share[inner].private)
+            if reaches and right and known is not None and right > known:
+                found[inner] = ShareAccess(inner, right, f"its folder lies in the share {outer}", direct[outer].entries)
     return list(found.values())
 
 
 def lies_in(config: Config, inner: ShareSection | ExportSection, outer: ShareSection | ExportSection) -> bool:
     """Whether the folder of `inner` lies in the folder of `outer`, or is the same folder."""
-    above, own = ((config.mount_of(one), *one.folder_names) for one in (outer, inner))
-    return own[: len(above)] == above
+    above = _folder(config, outer)
+    return _folder(config, inner)[: len(above)] == above
+
+
+def _folder(config: Config, section: ShareSection | ExportSection) -> tuple[str, ...]:
+    return config.mount_of(section), *section.folder_names
+
+
+def _shares_around(config: Config) -> dict[str, list[str]]:
+    """Return for each share the other shares that it lies in, the outermost first. Each command asks for this, so it
+    does not compare all pairs of shares."""
+    folders = {name: _folder(config, one) for name, one in config.share.items()}
+    shares_at: dict[tuple[str, ...], list[str]] = {}
+    for name, folder in folders.items():
+        shares_at.setdefault(folder, []).append(name)
+    around = {}
+    for name, folder in folders.items():
+        above = (folder[:depth] for depth in range(1, len(folder) + 1))
+        around[name] = [other for one in above for other in shares_at.get(one, ()) if other != name]
+    return around
 
 
 @frozen
@@ -114,8 +132,9 @@ def overlap_warnings(config: Config) -> Iterator[str]:
 def find_overlaps(config: Config) -> Iterator[Overlap]:
     """Shares and exports that lead into one with stricter lists."""
     managed = {name: one for name, one in config.share.items() if one.is_managed}
-    for name, inner in managed.items():
-        for outer in (key for key, one in managed.items() if key != name and lies_in(config, inner, one)):
+    around = _shares_around(config)
+    for name in managed:
+        for outer in (one for one in around[name] if one in managed):
             if gains := _who_gains(config, outer, name):
                 what = f"it lies in the share {outer}, which gives {gains} more rights to these files"
                 yield Overlap(f"share.{outer}", f"share.{name}", f"share.{name}.path", what)
