@@ -7,7 +7,7 @@ from click.testing import CliRunner
 from orchestrator.config import load
 from orchestrator.run.progress_listener import RunOutcome
 from orchestrator.subjects.adoption.run_surveys import ConfigToApply
-from orchestrator.subjects.shares.addresses import dns_lines, share_address_lines
+from orchestrator.subjects.shares.addresses import dns_lines, places_of_clients, share_address_lines
 from orchestrator.subjects.up_down import command as up_down
 from states.model.goal import GoalReached, Step
 from states.model.step_kinds import Action
@@ -85,3 +85,12 @@ def test_a_repair_does_not_end_with_the_instructions_for_a_new_pair(tmp_path, mo
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     said = CliRunner().invoke(up_down.up, obj={"log": None}, catch_exceptions=False).stdout
     assert ("Files are served" in said, "in your DNS" in said) == (True, is_told)
+
+
+@pytest.mark.parametrize(
+    ("count", "places"), [(2, ["//192.0.2.50/team0", "//192.0.2.50/team1"]), (50, ["//192.0.2.50"])]
+)
+def test_many_shares_are_named_by_their_server_alone(tmp_path, count, places):
+    shares = "".join(f'[share.team{number}]\nwrite = ["*"]\n' for number in range(count))
+    (tmp_path / "cluster.toml").write_text(NODES + SERVICE + shares)
+    assert places_of_clients(load(tmp_path / "cluster.toml")) == places
