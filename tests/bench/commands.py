@@ -45,7 +45,6 @@ DAYS, EVENTS_PER_FILE = 3, 10
 """Each size adds so many days, each with a version and a backup."""
 MOST_RUNS, ENOUGH_SECONDS = 3, 4.0
 NODE_PROGRAM = Path(commands_on_node.__file__).read_text()
-SERVE_ALONE = f"set -e\n{day.UP_ALONE}drbdadm primary --force r0{day.MOUNT_BY_HAND}"
 
 
 @frozen
@@ -145,13 +144,9 @@ class Office:
 
     def split(self) -> None:
         """Each node changes one document of 100 on its own."""
-        self.type("orchestrate down")
-        self.pair.lab.cut(N2, "repl")
-        for number, node in enumerate((N1, N2)):
-            self.pair.lab.run(node, SERVE_ALONE, check=True, timeout=300)
-            self.on_node(node, "write", "/mnt/files", number, self.size.files, 100)
-            self.pair.lab.run(node, "umount /mnt && udevadm settle && drbdadm secondary r0", check=True, timeout=300)
-        self.pair.lab.heal()
+        day.split(
+            self.pair, lambda node: self.on_node(node, "write", "/mnt/files", int(node == N2), self.size.files, 100)
+        )
 
     def cost_of(self, work: Callable[[], float]) -> Cost:
         """`work` returns its seconds."""

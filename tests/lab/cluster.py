@@ -139,6 +139,7 @@ class Cluster:
     machine: str = "one"
     at: Path | None = None  # another cluster.toml than the lab's
     program: tuple[str, ...] = (sys.executable, "-m", "orchestrator")
+    is_at_home: bool = False  # the folder is the user's home, with the logins that a file of `init` leaves to ssh
 
     # -- the nodes -----------------------------------------------------------------------------------------------------
 
@@ -215,6 +216,8 @@ class Cluster:
     def start(self, *words: str) -> subprocess.Popen[str]:
         """Start `orchestrate WORDS` in a process group of its own."""
         env = {**os.environ, "COLUMNS": "200"}
+        if self.is_at_home:
+            env |= {"HOME": str(self.folder), "XDG_STATE_HOME": str(self.folder)}
         argv = [*self.program, "-c", str(self.at or self.config()), *words]
         return subprocess.Popen(
             argv,

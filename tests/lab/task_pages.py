@@ -20,7 +20,7 @@ from tests.tutorial.page import commands
 DOCS = Path(__file__).parents[2] / "docs"
 READING_SECONDS = 1.5
 """A question has to stay on the last line for so long."""
-FIGURE = re.compile(r"\d+([.,:]\d+)*( ([KMGT]iB|bytes)\b)?|/dev/\w+")
+FIGURE = re.compile(r"--shown \w+|\d+([.,:]\d+)*( ([KMGT]iB|bytes)\b)?|/dev/[\w/.-]*\w")
 ANSWERS = {"[y/N]: ": "y", "New password for bob: ": "his-word", "Repeat for confirmation: ": "his-word"}
 
 
@@ -88,15 +88,26 @@ def _without_figures(text: str) -> str:
     return " ".join(FIGURE.sub("0", text).split())
 
 
-def assert_shown_output(cluster: Cluster, topic: str) -> None:
-    """Type the `console` blocks of a section. Each line that they show has to be printed, in that order, apart from
-    figures and devices. "..." stands for lines that the page leaves out."""
-    blocks = re.findall(r"^ *```console\n(.*?)^ *```$", manual_text(topic), re.MULTILINE | re.DOTALL)
+def shown_blocks(topic: str, language: str) -> list[str]:
+    """The fenced blocks of a section."""
+    blocks = re.findall(rf"^ *```{language}\n(.*?)^ *```$", manual_text(topic), re.MULTILINE | re.DOTALL)
     assert blocks, topic
-    for typed in (one for block in blocks for one in commands(textwrap.dedent(block))):
-        said = type_at_terminal(cluster, typed.text, ANSWERS)
-        print(f"$ {typed.text}\n{said.out}")
-        rest = _without_figures(said.out)
-        for line in (_without_figures(one) for one in typed.shown if one.strip() not in ("", "...")):
-            assert line in rest, f"{topic}: `{typed.text}` does not print: {line}"
-            rest = rest.partition(line)[2]
+    return list(map(textwrap.dedent, blocks))
+
+
+def assert_prints(cluster: Cluster, line: str, shown: list[str]) -> str:
+    """Type the line, and return its output. Each shown line has to be printed, in that order, apart from figures and
+    devices. "..." stands for lines that the page leaves out."""
+    said = type_at_terminal(cluster, line, ANSWERS)
+    print(f"$ {line}\n{said.out}")
+    rest = _without_figures(said.out)
+    for wanted in (_without_figures(one) for one in shown if one.strip() not in ("", "...")):
+        assert wanted in rest, f"`{line}` does not print: {wanted}"
+        rest = rest.partition(wanted)[2]
+    return said.out
+
+
+def assert_shown_output(cluster: Cluster, topic: str) -> str:
+    """Type the `console` blocks of a section, and return the output of the last command."""
+    typed = (one for block in shown_blocks(topic, "console") for one in commands(block))
+    return [assert_prints(cluster, one.text, one.shown) for one in typed][-1]

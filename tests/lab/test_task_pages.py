@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
+from fixtures.lab.containers import containers
 from fixtures.lab.layout import CLIENT
+from fixtures.torture.versioned_server import BACKUP, START_REPOSITORY
 from tests.lab import working_day_support as day
-from tests.lab.cluster import DISK, N2
-from tests.lab.growing_office_support import office, typed, write_key
+from tests.lab.cluster import DISK, N1, N2
+from tests.lab.growing_office_support import blank_disk, office, typed, write_key
 from tests.lab.office import until
 from tests.lab.ransomware_support import HOLD, incidents, mount_as_bob, office_work
-from tests.lab.task_pages import assert_shown_output, toml_of, type_here
+from tests.lab.task_pages import assert_prints, assert_shown_output, shown_blocks, toml_of, type_here
 from tests.lab.versions_support import serving
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
@@ -18,10 +22,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("pages")
-    with office(folder, day.BOTH_SERVE) as (made, _), pytest.MonkeyPatch.context() as patch:
-        patch.setenv("HOME", str(folder))
-        patch.setenv("XDG_STATE_HOME", str(folder))
+    with office(tmp_path_factory.mktemp("pages"), day.BOTH_SERVE) as (made, _):
         yield made
 
 
@@ -75,6 +76,37 @@ def test_ransomware(pair):
     until(lambda: any(one["is_locked_out"] for one in incidents(pair)), "bob is locked out")
     assert_shown_output(pair, "ransomware#What to do")
     until(lambda: mount_as_bob(pair), "bob is let in again")
+
+
+def test_a_backup(pair):
+    before = pair.at.read_text()
+    with containers(pair.folder, ["vault"], network=pair.lab.network) as (vault,):
+        vault.run(START_REPOSITORY, check=True)
+        backup = BACKUP.format(repository=f"rest:http://{vault.address}:8000/nas")
+        pair.at.write_text(before.replace(', "backup"]', "]") + backup)
+        assert_shown_output(pair, "backup#Set it up")
+        assert vault.address in (pair.folder / "sheet.toml").read_text()
+        pair.at.write_text(before)
+        typed(pair, "orchestrate up")
+
+
+def test_a_new_disk(pair):
+    on_client(pair, "seq 800 >/mnt/minutes.odt")
+    typed(pair, f"orchestrate down --node {N1}")
+    pair.lab.power_off(N1)
+    blank_disk(pair, N1, 1)
+    pair.lab.power_on(N1)
+    assert_prints(pair, "orchestrate up", shown_blocks("replacing-a-disk", "text")[0].splitlines())
+    pair.lab.run(N1, "seq 800 | cmp - /srv/files/files/minutes.odt", check=True)
+
+
+def test_a_split_brain(pair):
+    day.split(pair, lambda node: pair.lab.run(node, f"seq 3000 >/mnt/files/of-{node}.odt", check=True))
+    said = assert_shown_output(pair, "split-brain#Recover")
+    said = typed(pair, re.search(rf"orchestrate recover-splitbrain r0 --victim {N2} --shown \w+", said)[0])
+    assert_prints(pair, re.search(r"orchestrate splitbrain put-back \S+", said)[0], [])
+    for node in (N1, N2):
+        on_client(pair, f"seq 3000 | cmp - /mnt/of-{node}.odt")
 
 
 def test_quotas(pair):

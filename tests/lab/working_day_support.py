@@ -84,7 +84,7 @@ def type_and_succeed(pair: Cluster, line: str) -> str:
 
 
 def describe_pair(lab: Lab, folder: Path, layout: str, disk: str = DISK) -> Cluster:
-    pair = Cluster(lab, folder, at=folder / "cluster.toml")
+    pair = Cluster(lab, folder, at=folder / "cluster.toml", is_at_home=True)
     write_ssh_config(lab, folder, "10.99.0.11", "10.99.0.12")
     addresses = " ".join(f"--address {one}" for one in ADDRESSES[layout])
     bmcs = "--bmc 10.99.0.1:6231 --bmc 10.99.0.1:6232 --bmc-user admin --password-stdin"
@@ -104,6 +104,17 @@ def start_pair(pair: Cluster) -> str:
 
 def take_version(pair: Cluster) -> None:
     until(lambda: type_here(pair, "orchestrate versions take").code == 0, "a version is taken")
+
+
+def split(pair: Cluster, change: Callable[[str], object]) -> None:
+    """Cause a split brain. `change` is called for each node, while that node has the file system at /mnt."""
+    type_and_succeed(pair, "orchestrate down")
+    pair.lab.cut(N2, "repl")
+    for node in (N1, N2):
+        pair.lab.run(node, f"set -e\n{UP_ALONE}drbdadm primary --force r0{MOUNT_BY_HAND}", check=True, timeout=300)
+        change(node)
+        pair.lab.run(node, "umount /mnt && udevadm settle && drbdadm secondary r0", check=True, timeout=300)
+    pair.lab.heal()
 
 
 def choose_names_later(pair: Cluster) -> None:
