@@ -1,8 +1,9 @@
 """What the fourth release stored of a file server with two shares, an export, users and supervisors on the nodes."""
 
 import json
-import tarfile
 from pathlib import Path
+
+from tests.installation.kit_support import stored_files
 
 STORED = Path(__file__).parent / "released_file_server"
 NODES = ["linux-nas01", "linux-nas02"]
@@ -24,8 +25,7 @@ def paths(value, at):
 
 def files_of_node(node):
     """The text of each file, by its path."""
-    with tarfile.open(STORED / f"nodes/{node}.tar.gz") as kept:
-        return {f"/{one.name}": kept.extractfile(one).read().decode() for one in kept if one.isfile()}
+    return {f"/{path}": data.decode() for path, data in stored_files(STORED, node).items()}
 
 
 def released_output(command):

@@ -20,6 +20,7 @@ from orchestrator.supervisor.listeners.alerts import load_alert_state
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer
 from states.subjects.verify.record import parse_verify_record
+from tests.installation.kit_support import stored_files
 from tests.installation.reworded_support import with_plain_names
 from tests.support.released_commands import LATER, typed
 
@@ -29,8 +30,7 @@ ROUND = "a9189944441c4b4ea3e500d23116a70b"
 
 
 def on_node(node, path):
-    with tarfile.open(STORED / f"nodes/{node}.tar.gz") as kept:
-        return kept.extractfile(path).read().decode()
+    return stored_files(STORED, node)[path].decode()
 
 
 @pytest.fixture

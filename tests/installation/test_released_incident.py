@@ -5,7 +5,6 @@ import re
 import shlex
 import shutil
 import subprocess
-import tarfile
 from pathlib import Path
 
 import anyio
@@ -18,6 +17,7 @@ from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.versions.places import snapshot_name
 from orchestrator.text.output_sections import OutputSections
 from states.subjects.ransomware.incident import kept_versions
+from tests.installation.kit_support import stored_files
 from tests.installation.released_file_server_support import NODES
 from tests.support.released_commands import typed
 from tests.users.pair_support import started_pair
@@ -34,10 +34,9 @@ def roots(tmp_path_factory):
     """A folder for each node, with its files."""
     folder = tmp_path_factory.mktemp("nodes")
     for node in NODES:
-        with tarfile.open(STORED / f"nodes/{node}.tar.gz") as kept:
-            for member in (one for one in kept if one.isreg()):
-                (path := folder / node / member.name).parent.mkdir(parents=True, exist_ok=True)
-                path.write_bytes(kept.extractfile(member).read())
+        for name, data in stored_files(STORED, node).items():
+            (path := folder / node / name).parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(data)
     return folder
 
 

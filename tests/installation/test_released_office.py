@@ -5,7 +5,6 @@ import re
 import shlex
 import shutil
 import subprocess
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -16,6 +15,7 @@ from orchestrator.subjects.samba.share_lines import PRIVATE_FOLDER_SCRIPT
 from orchestrator.subjects.versions.places import snapshot_name
 from states.subjects.backup.record import parse_record
 from tests.backup.office_support import started_office
+from tests.installation.kit_support import stored_files
 from tests.installation.released_file_server_support import NODES
 from tests.support.released_commands import typed
 from tests.users.pair_support import started_pair
@@ -33,8 +33,7 @@ def released_output(command):
 
 
 def file_of_node(node, path):
-    with tarfile.open(STORED / f"nodes/{node}.tar.gz") as kept:
-        return kept.extractfile(path).read().decode()
+    return stored_files(STORED, node)[path].decode()
 
 
 def assert_users_reach_their_files(pair):
