@@ -2,7 +2,7 @@
 # the looks at the node and its layers, whose `say`, `have`, `resolve` and `is_suspended` it uses.
 # Arguments: MOUNT... -- then for each resource NAME MINOR DISK. $clustered: the smb.conf of shares that several nodes serve; $shared: mounts
 # that Samba serves; $ports: DRBD's, a filter as `ss` takes it.
-# The limits are for a busy node: systemd was seen to take more than 10 s for its answer.
+# grep filters long outputs, because a shell reads a pipe byte by byte. The limits are for a busy node: systemd was seen to take more than 10 s for its answer.
 # Needs: drbd/look_disk.sh layers/look.sh node/look.sh node/look_managers.sh subjects/cluster/look.sh subjects/firewall/look.sh subjects/gfs2/look.sh subjects/samba/look.sh
 look_boot() {
 	say init
@@ -10,9 +10,7 @@ look_boot() {
 	have chkconfig && printf 'chkconfig\n'
 	say units
 	if [ -d /run/systemd/system ]; then
-		all=$(timeout -k 1 60 systemctl list-dependencies --plain --all --no-pager default.target | while read -r unit; do
-			case $unit in *.service | *.target | *.mount | *.automount) printf '%s\n' "$unit" ;; esac
-		done)
+		all=$(timeout -k 1 60 systemctl list-dependencies --plain --all --no-pager default.target | grep -E '[.](service|target|mount|automount)$')
 		timeout -k 1 60 systemctl show --no-pager -p Id -p Names -p Wants -p Requires -p After -- $all
 	fi
 	say links
@@ -40,9 +38,7 @@ look_boot() {
 	while [ $# -ge 3 ]; do sees_backing "$1" "$2" "$3"; shift 3; done
 	say stops # corosync writes down when it could not run for 0.8 times its token
 	if have corosync && have journalctl; then
-		timeout -k 1 60 journalctl -q -b -o cat -u corosync 2>/dev/null | while read -r line; do
-			case $line in *'not scheduled'*) printf '%s\n' "$line" ;; esac
-		done
+		timeout -k 1 60 journalctl -q -b -o cat -u corosync 2>/dev/null | grep 'not scheduled'
 		printf 'end\n'
 	fi
 	say round-trips

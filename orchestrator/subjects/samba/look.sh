@@ -19,7 +19,9 @@ sessions() { # connections that are established to port 445 (hexadecimal 01BD): 
 	grep -shc ': [0-9A-F]*:01BD [0-9A-F:]* 01 ' /proc/net/tcp /proc/net/tcp6
 }
 
-shares_below() { each_share_below print_share_and_modules "$@"; } # MOUNT...: SHARE|MODULES
+shares_below() { # MOUNT...: SHARE|MODULES. A shell reads byte by byte, so grep drops the other lines
+	grep -E '^\[|^	(path|vfs objects) = ' | each_share_below print_share_and_modules "$@"
+}
 print_share_and_modules() { printf '%s|%s\n' "$1" "$2"; }
 
 # FUNCTION MOUNT...: called for each share in these file systems, of what `testparm -s` prints. It gets the name, the modules, and the lines with a colon.
