@@ -11,7 +11,7 @@ try_shares() {
 	read_inputs "$@" || { printf '==untried\n'; return; }
 	[ ! -r "$folder.passed" ] || read -r passed <"$folder.passed"
 	[ "$when" = always ] || [ "$passed" != "$inputs" ] || return 0
-	# The settings of 200 shares are too long for an argument.
+	# The settings of some hundred shares are too long for an argument.
 	printf '%s\n' "$settings" | timeout $((40 + $#)) flock "$folder.lock" unshare --net --ipc --pid --fork --kill-child \
 		sh -c "$script" sh "$folder" "$@" >"$folder.$$" 2>&1
 	case $? in

@@ -58,6 +58,7 @@ walk_here() { # KEY WHERE
 	stat -f -c "%S %T" . | gzip -1 >"$room/$1.block" || return
 	rm -f "$room/$1.whole"
 	# Packed at once, because /run is in memory. filefrag follows find closely, so that it finds each inode still in the cache.
+	# cat takes the remaining names if xargs gives up, so that find still lists all files.
 	{	{	find . -xdev \( \( -type f -size +0 -o -type d \) -fprint0 /proc/self/fd/3 -o -true \) \
 				-printf "%i\t%y\t%s\t%T@\t%C@\t%m\t%U:%G\t%P\0"
 			echo $? >"$room/$1.found"
