@@ -19,7 +19,6 @@ from orchestrator.config import Config
 from orchestrator.config.errors import ConfigMistakesError
 from orchestrator.config.folder import is_folder
 from orchestrator.node.look_at_all import look_at_all_nodes
-from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.all_probes import ask_probes
 from orchestrator.probes.health import cluster_health
@@ -27,6 +26,7 @@ from orchestrator.probes.probe import Question
 from orchestrator.render import print_findings, print_supervisor_and_next_step
 from orchestrator.render.overview import ClusterRow
 from orchestrator.run.fencing import ALL_OFF_EXIT_CODE, PowerStatus, query_power_status, wrong_agent_advice
+from orchestrator.subjects.service.run_health_checks import add_health_check_results
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from states.health.assessment import Assessment
 from states.health.cluster_findings import exit_code_for_findings, with_standing_alarms

@@ -13,11 +13,11 @@ from rich.text import Text
 from orchestrator.cli.common import connect_to_nodes, wall_clock
 from orchestrator.config import Config
 from orchestrator.node.look_at_all import look_at_all_nodes
-from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.node_call import run_program
 from orchestrator.probes.all_probes import collect_answers
 from orchestrator.probes.probe import Question
+from orchestrator.subjects.service.run_health_checks import add_health_check_results
 from orchestrator.transport import Transport
 from states.health.assessment import Assessment
 from states.health.unserved import facts_with_probed_outages

@@ -36,7 +36,8 @@ from orchestrator.render.addresses import addresses_to_json
 from orchestrator.subjects.verify.records import VerifyResultReader
 from states.diagnosis import Cause
 from states.health.assessment import Assessment
-from states.health.last_tests import last_successes
+from states.health.cluster_findings import find_differences
+from states.health.last_tests import last_drill, last_successes
 from states.health.resync_summary import RunningResync, running_resyncs
 from states.health.room import file_system_rooms
 from states.health.self_repair import self_repair_seen
@@ -49,16 +50,13 @@ from states.model.problem import Problem, SideOf
 from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer
+from states.model.verify_record import VerifyResult, last_verifies
 from states.planning.next_step_advice import next_step
 from states.rules.jobs import unfinished_jobs
 from states.rules.other_cluster_managers import find_resource_manager
-from states.subjects.drift.problems import drift_problems
-from states.subjects.drill.last import last_drill
-from states.subjects.installation.leadership import supervisor_status_of_nodes
 from states.subjects.preparation.plan import UNPREPARED
 from states.subjects.symptoms.problems import next_step_with_symptoms
-from states.subjects.verify.record import last_verifies
-from states.subjects.verify.rules import VerifyResult
+from states.watch.leadership import supervisor_status_of_nodes
 from states.watch.state_colours import shown_state
 
 
@@ -372,7 +370,7 @@ def status_to_json(
         "supervisor": {"watches": watching.watched, "same_file": watching.same_file},
         "differences": [
             {"kind": one.code, "resource": one.subject.resource, "node": one.subject.node, "summary": one.evidence}
-            for one in drift_problems(goal, facts)
+            for one in find_differences(goal, facts)
             if isinstance(one.subject, SideOf)
         ],
         "alarms": [

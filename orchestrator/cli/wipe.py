@@ -19,9 +19,9 @@ from orchestrator.cli.common import (
 from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError
-from orchestrator.run.wipe import DiskToWipe, disks_to_wipe, wipe_disks
+from orchestrator.subjects.growth.wipe import DiskToWipe, disks_to_wipe, wipe_disks
 from orchestrator.subjects.up_down.invocation import Invocation
-from states.subjects.growth.steps import NamedDisk
+from states.model.step_kinds import NamedDisk
 
 
 @click.command()

@@ -6,30 +6,25 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from attrs import evolve, frozen
+from attrs import frozen
 
 from orchestrator.config.decode_and_normalize import read_config_text
 from orchestrator.config.errors import ConfigMistake, ConfigMistakesError
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.key_locations import KeyLocator
 from orchestrator.config.normalize_addresses_and_names import normalize_node_name_case, split_off_user_and_port
-from orchestrator.config.safe_defaults import apply_safe_defaults
 from orchestrator.config.section_builder import MOST_MISTAKES, SectionBuilder
 from orchestrator.config.sections import Config
 from orchestrator.config.shared_settings import read_shared_settings
-from orchestrator.config.stack_sections import FenceSection
 from orchestrator.config.tolerated_mistakes import (
     missing_fencing_warnings,
     sample_password_problems,
     unexpanded_variable_warnings,
-    unsafe_fence_agent_problems,
     unusable_address_problems,
 )
 from orchestrator.config.toml_syntax_errors import read_toml_leniently
-from orchestrator.config.validate import MOST_RESOURCES, find_config_problems
-from orchestrator.subjects.exports.validate import export_warnings
-from orchestrator.subjects.shares.validate import share_warnings
-from orchestrator.subjects.versions.validate import apply_versions_defaults
+from orchestrator.config.validate import MOST_RESOURCES, find_config_problems, found_by_subjects
+from orchestrator.subjects import exported_by_subjects
 
 MOST_SECTIONS = {"node": 32, "resource": MOST_RESOURCES, "filesystem": MOST_RESOURCES, "service": MOST_RESOURCES}
 """DRBD connects 32 nodes at most, and each file system or service has a resource of its own."""
@@ -77,8 +72,9 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
     config = structurer.build_section(
         Config, data, path=path, given=_explicit_resource_keys(data), ssh_given=_explicit_ssh_keys(data), found={}
     )
-    config = apply_file_server_defaults(apply_service_defaults(normalize_node_name_case(config)))
-    config = apply_safe_defaults(apply_versions_defaults(config))
+    config = apply_file_server_defaults(normalize_node_name_case(config))
+    for with_defaults in exported_by_subjects("validate", "with_defaults"):
+        config = with_defaults(config)
     mistakes = [*reading.mistakes, *shared.reading.mistakes]
     lines = {one.line for one in mistakes}
     mistakes += [one for one in structurer.mistakes if one.line not in lines and (whole or not one.missing)]
@@ -88,7 +84,7 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
         mistakes += _mistakes_with_line_numbers(problems, places, {one.line for one in mistakes})
         refused = tuple(
             _mistakes_with_line_numbers(
-                [*unsafe_fence_agent_problems(config), *unusable_address_problems(config)],
+                [*found_by_subjects("tolerated_mistakes", config), *unusable_address_problems(config)],
                 places,
                 {one.line for one in mistakes},
             )
@@ -99,8 +95,7 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
             [
                 *unexpanded_variable_warnings(config),
                 *sample_password_problems(config),
-                *share_warnings(config),
-                *export_warnings(config),
+                *found_by_subjects("warnings", config),
                 *([] if mistakes else missing_fencing_warnings(config)),
             ],
             places,
@@ -164,17 +159,3 @@ def _explicit_ssh_keys(data: dict[str, Any]) -> dict[str, frozenset[str]]:
         **{name: frozenset(section) for name, section in _named_subtables(data, "node").items()},
         "": frozenset(ssh if isinstance(ssh, dict) else ()),
     }
-
-
-def apply_service_defaults(config: Config) -> Config:
-    """Fill in the defaults that services imply: a service's resource has one Primary, and a node without a fence agent
-    is switched off by hand."""
-    used = {one.resource for one in config.service.values() if "primaries" not in config.given.get(one.resource, ())}
-    if not config.has_services or config.has_gfs2:
-        return config
-    return evolve(
-        config,
-        resource={name: evolve(one, primaries=1) if name in used else one for name, one in config.resource.items()},
-        given={name: keys | {"primaries"} if name in used else keys for name, keys in config.given.items()},
-        node={name: evolve(one, fence=one.fence or FenceSection("manual")) for name, one in config.node.items()},
-    )

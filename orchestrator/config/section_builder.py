@@ -33,8 +33,6 @@ from orchestrator.config.section_introspection import (
 )
 from orchestrator.config.sections import IDENTIFYING_KEYS, Config, VolumeSection
 from orchestrator.config.supervise import AlertsSection
-from orchestrator.subjects.shares.section import ShareSection
-from orchestrator.subjects.shares.validate import KEY_OF_OPTION, option_id, option_with_spaces
 from orchestrator.text.did_you_mean import closest_name, name_similarity
 from orchestrator.text.durations import parse_duration
 
@@ -357,11 +355,11 @@ def _path_to_served_folder(kind: type[AttrsInstance], table: dict[str, Any]) -> 
 
 
 def _advice_for_option(kind: type[AttrsInstance], key: str) -> str:
-    """Return advice for an unknown key that may belong in `options`. A share's option is spelt with spaces, because
-    Samba would ignore `valid_users`, and so let every user in."""
-    option = option_with_spaces(key) if kind is ShareSection else key
-    if kind is ShareSection and option_id(option) in KEY_OF_OPTION:
-        return f"Say this with {KEY_OF_OPTION[option_id(option)]}"
+    """Return advice for an unknown key that may belong in `options`. A section may know better, by its method
+    `advice_for_option`."""
+    option, better_key = kind.advice_for_option(key) if hasattr(kind, "advice_for_option") else (key, "")
+    if better_key:
+        return f"Say this with {better_key}"
     written = option if re.fullmatch(r"[A-Za-z0-9_-]+", option) else f'"{option}"'
     return f'Did you mean options = {{{written} = "..."}}?'
 

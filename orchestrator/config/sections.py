@@ -15,7 +15,6 @@ from orchestrator.config.assumed_default import AssumedDefault
 from orchestrator.config.resource_on_node import ResourcePlacement, VolumePlacement
 from orchestrator.config.stack_sections import (
     CorosyncSection,
-    FenceSection,
     FilesystemSection,
     NfsSection,
     SambaSection,
@@ -26,6 +25,7 @@ from orchestrator.config.supervise import SuperviseSection
 from orchestrator.subjects.backup.section import BackupSection, FurtherBackupSection
 from orchestrator.subjects.domain.section import DomainSection
 from orchestrator.subjects.exports.section import ExportSection
+from orchestrator.subjects.fencing.section import FenceSection
 from orchestrator.subjects.preparation.section import PrepareSection
 from orchestrator.subjects.quotas.section import QuotaSection
 from orchestrator.subjects.service.section import ServiceSection, parts_in_start_order, service_layer_specs

@@ -10,7 +10,6 @@ from typing import Annotated
 
 from attrs import Factory, field, frozen
 
-from orchestrator.subjects.fencing.section import FenceSection as FenceSection  # noqa: PLC0414 - it is one of these sections
 from orchestrator.text.durations import MILLISECONDS, SECONDS
 from orchestrator.text.number_range import PORT, Range
 

@@ -9,15 +9,9 @@ from contextlib import suppress
 from ipaddress import IPv4Interface
 
 from orchestrator.config.sections import Config
-from orchestrator.subjects.fencing.section import unsafe_agent_problems
 
 SAMPLE_BACKUP_PASSWORD = "a-long-random-password"  # noqa: S105 - it is refused
 VARIABLE = re.compile(r"\$\{[A-Za-z_][A-Za-z0-9_]*(?::?-[^}]*)?\}|\A\$[A-Z_][A-Z0-9]*_[A-Z0-9_]+\Z")
-
-
-def unsafe_fence_agent_problems(config: Config) -> list[str]:
-    """Return the fence agents and options that `check` refuses, each as `key: what is wrong. What to do`."""
-    return [text for name, node in config.node.items() for text in unsafe_agent_problems(name, node.fence)]
 
 
 def sample_password_problems(config: Config) -> Iterator[str]:

@@ -15,8 +15,6 @@ from orchestrator.config.validate_on_nodes import on_nodes_problems
 from orchestrator.config.validate_stack import nfs_problems, rhcs_problems, stack_problems
 from orchestrator.config.validate_volumes import volume_problems
 from orchestrator.subjects import exported_by_subjects
-from orchestrator.subjects.fencing.section import fence_problems
-from orchestrator.subjects.versions.validate import versions_problems
 from states.model.profiles import NO_STACK, STACKS
 
 MOST_COPIES = 3
@@ -141,22 +139,9 @@ def find_config_problems(config: Config) -> list[str]:
     found += config.prepare.problems(volumes, has_versions=config.versions is not None)
     found += config.smart.problems()
     found += config.ups.problems() if config.ups is not None else ()
-    found += [
-        text
-        for name, node in config.node.items()
-        for text in fence_problems(name, node.fence, uses_cman=config.cluster.uses_cman)
-    ]
-    found += [
-        f"node.{name}.fence.options.{key}: no blanks at its end were expected: the agents of profile rhcs do not get "
-        "them"
-        for name, node in config.node.items()
-        if node.fence is not None and config.cluster.uses_cman
-        for key, value in node.fence.options.items()
-        if value != value.rstrip()
-    ]
     found += stack_problems(config)
     found += nfs_problems(config)
-    found += [text for find in exported_by_subjects("validate", "mistakes") for text in find(config)]
+    found += found_by_subjects("mistakes", config)
     if config.cluster.uses_cman:
         found += rhcs_problems(config)
         found += ["backup: it needs Python 3, which the nodes of profile rhcs lack"] * bool(config.backup.repository)
@@ -166,10 +151,7 @@ def find_config_problems(config: Config) -> list[str]:
     found += dns_client_address_problems(
         config.supervise.names, {name: config.node[name].address for name in config.storage_nodes}
     )
-    from orchestrator.subjects.fencing.all_arbiters import DRIVERS  # the drivers need this package's sections first
-
-    found += [] if found else [*on_nodes_problems(config), *DRIVERS[config.arbiter].problems(config)]
-    found += [] if found else versions_problems(config)
+    found = found or [*on_nodes_problems(config), *found_by_subjects("conflicts", config)]
     if config.supervise.layers and not found:
         found += _unknown_layer_problems(config)
     if not config.resource:
@@ -179,6 +161,11 @@ def find_config_problems(config: Config) -> list[str]:
             0, f"resource: at most {MOST_RESOURCES} [resource.NAME] were expected, found {len(config.resource)}"
         )
     return found
+
+
+def found_by_subjects(function: str, config: Config) -> list[str]:
+    """Return what this function of each subject's `validate.py` finds."""
+    return [text for find in exported_by_subjects("validate", function) for text in find(config)]
 
 
 def why_no_cluster_name(name: str, *, has_filesystem: bool) -> str:

@@ -16,8 +16,6 @@ from orchestrator.config.stack_sections import (
     FilesystemSection,
 )
 from orchestrator.config.unfit_characters import mount_path_problems
-from orchestrator.subjects.domain.validate import domain_problems
-from orchestrator.subjects.shares.validate import share_problems
 from states.model.mount_point import system_folder_problems
 
 
@@ -96,15 +94,12 @@ SIZE = re.compile(r"[1-9][0-9]*[MGT]|(100|[1-9]?[0-9])%(FREE|VG)")
 
 
 def stack_problems(config: Config) -> Iterator[str]:
-    """Yield the mistakes in the sections of file systems, shares, Samba, the domain and corosync, each as `key: what
-    was expected`."""
+    """Yield the mistakes in the sections of file systems and Samba, each as `key: what was expected`."""
     filesystems, samba = config.filesystem, config.samba
     for name, section in filesystems.items():
         yield from (f"filesystem.{name}{text}" for text in _filesystem_problems(name, section, config))
     yield from _clashes_between_filesystems(filesystems)
-    yield from share_problems(config)
     yield from samba_address_problems(config)
-    yield from domain_problems(config)
     if samba.kind not in CLUSTERINGS:
         yield f"samba.clustering: {' or '.join(CLUSTERINGS)} was expected, found {samba.clustering!r}"
     yield from (

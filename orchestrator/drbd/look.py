@@ -30,7 +30,7 @@ from orchestrator.drbd.events2 import (
 from orchestrator.drbd.lost_bitmap import kib_lost_from_bitmap
 from orchestrator.drbd.proc_drbd import is_resync_stalled, parse_proc_drbd, parse_resync_rate
 from orchestrator.drbd.room import device_growth_from_log, parse_room
-from orchestrator.subjects.firewall.parse import FirewallPortState, ProtocolAndPort, firewall_state_of_ports
+from orchestrator.firewall.parse import FirewallPortState, ProtocolAndPort, firewall_state_of_ports
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.facts import DrbdGeneration, LayerFact, NodeFacts

@@ -14,15 +14,15 @@ from orchestrator.drbd.definitions.checksum_line import is_unchanged, with_check
 from orchestrator.drbd.definitions.definition_problems import resource_file_path
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.step_call import Argv, OutgoingStep, StepCall, pair_call, peers_of_step, yes_or_no
+from orchestrator.firewall.parse import firewall_state_of_ports
 from orchestrator.layers.profiles import layer_step_argv
-from orchestrator.subjects.firewall.parse import firewall_state_of_ports
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.machines.addresses import RECORD_MOVE, TAKE_ADDRESSES
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
+from states.model.copy_age import may_take_over_by_ticket
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskState
 from states.model.step_kinds import Action, SampledArea, Samples
-from states.subjects.fencing.tickets import may_take_over_by_ticket
 
 SCRIPT = read_scripts("drbd/prepare.sh", "drbd/users.sh", "drbd/steps.sh", "subjects/drift/steps.sh")
 SAMPLE_SCRIPTS = ("drbd/samples.sh",)

@@ -12,8 +12,11 @@ from functools import cached_property
 from attrs import field, frozen
 
 from orchestrator.config import Config
+from orchestrator.config.mount_options import is_sync_unwanted, options_for_shares
+from orchestrator.config.stack_sections import lvm_size_in_bytes
 from orchestrator.layers.node_file import NodeFile
 from orchestrator.text.output_sections import OutputSections
+from states.model.distributions import full_systemd_unit_name
 from states.model.facts import ClusterFacts, LayerFact
 from states.model.goal import Step
 from states.model.step_definition import StepKind
@@ -75,6 +78,52 @@ class ExpectedService:
     def device_to_mount(self) -> str:
         """What is mounted."""
         return self.volume or f"/dev/drbd{self.minor}"
+
+
+def expected_volume(config: Config, name: str, node: str, possible: tuple[DrbdDisk, ...]) -> ExpectedVolume:
+    """One file system as it has to be on a node. `possible`: see `drbd_disks_on`."""
+    section = config.filesystem[name]
+    vg, lv = config.lvm_group_and_volume(name)
+    minor, disk = config.minor_of(section.resource, node), config.backing_disk_of(section.resource, node)
+    size = lvm_size_in_bytes(section.size) or 0
+    named = {one.removesuffix("/0") for one in config.further_disks(name)}
+    further = tuple(one for one in possible if one.name in named)
+    table = f"{config.cluster.name}:{name}"
+    return ExpectedVolume(
+        name, vg, lv, section.mount, minor, disk, table, size, further, possible, config.grows_with_disks
+    )
+
+
+def drbd_disks_on(config: Config, node: str) -> tuple[DrbdDisk, ...]:
+    """Return every volume of every resource, as this node has it."""
+    return tuple(
+        DrbdDisk(f"{resource}/{place.number}" if place.number else resource, place.minor, place.disk)
+        for resource in config.resource
+        for place in config.resource_placement(resource, node).volumes
+    )
+
+
+def expected_service(config: Config, name: str, node: str) -> ExpectedService:
+    """One service as it has to be on a node."""
+    section = config.service[name]
+    minor = config.minor_of(section.resource, node)
+    return ExpectedService(
+        name,
+        minor,
+        config.backing_disk_of(section.resource, node),
+        section.mount,
+        section.address.partition("/")[0],
+        section.interface,
+        tuple(map(full_systemd_unit_name, section.units)),
+        section.vg,
+        section.device_to_mount(minor) if section.lv else "",
+        writes="ro" not in section.options.split(","),
+        node=node,
+        address_first=section.address_first,
+        options_for_shares=options_for_shares(config, name),
+        is_sync_unwanted=is_sync_unwanted(config, name),
+        has_shares=name == config.samba_service,
+    )
 
 
 @frozen
@@ -167,6 +216,10 @@ class Subject:
     """Patterns for the node's shell, of links by which a boot would start the layers."""
     boot_link_calls: Callable[[ExpectedStack], Iterable[Call]] = _return_empty_tuple
     """Calls that find further such links on the node."""
+    missing_programs: Callable[[OutputSections, ExpectedStack], Iterable[str]] = _return_empty_tuple
+    """Programs that a look shows to be missing, beside those of `programs`."""
+    hung_since: Callable[[OutputSections], float | None] = lambda _: None
+    """The node's uptime when its layers began to hang, if a look shows that."""
 
 
 def systemd_wants_symlink_patterns(*units: str) -> tuple[str, ...]:
@@ -180,6 +233,7 @@ class Profile:
     """The subjects of one kind of cluster, in the order in which they are looked at. `base`: its scripts are sent
     first, so that those of this profile can call and replace their functions."""
 
+    name: str
     subjects: tuple[Subject, ...]
     base: Profile | None = None
     reboot_command: Call = ("systemctl", "reboot")
@@ -200,6 +254,11 @@ class Profile:
         """The functions that start and stop: those of the base, then its own."""
         own = "\n".join(subject.act_script for subject in self.subjects)
         return (*(self.base.act_scripts if self.base else ()), own)
+
+    def hung_since(self, sections: OutputSections) -> float | None:
+        """The first answer of its subjects, or of those of its base."""
+        subjects = (*self.subjects, *(self.base.subjects if self.base else ()))
+        return next((at for subject in subjects if (at := subject.hung_since(sections)) is not None), None)
 
     def files(self, config: Config, node: str) -> tuple[NodeFile, ...]:
         """Every file of the layers on one node, except the cluster's key."""

@@ -1,52 +1,35 @@
-"""Lists the subjects of each profile, chooses the profile of a cluster, and asks it for looks and steps."""
+"""Collects the profiles from the subjects, chooses the profile of a cluster, and asks it for looks and steps."""
 
 from __future__ import annotations
 
 import shlex
-from importlib import import_module
 
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.layers.layer_driver_types import ExpectedStack, LayerStep, Profile, StepContext, Subject
-from orchestrator.layers.node_file import files_as_shell_arguments
-from orchestrator.subjects.cluster.layers import CLUSTER
-from orchestrator.subjects.cluster.parse import uptime_when_locks_hung
-from orchestrator.subjects.ctdb.layers import CTDB
-from orchestrator.subjects.domain.layers import WINBIND
-from orchestrator.subjects.fencing.files import FENCE_FOLDER
-from orchestrator.subjects.fencing.layers import FENCING
-from orchestrator.subjects.gfs2.layers import GFS2
-from orchestrator.subjects.gfs2.steps import drbd_disks_on, expected_volume
-from orchestrator.subjects.rhcs.layers import RHCS
-from orchestrator.subjects.samba.layers import SAMBA
-from orchestrator.subjects.service.layers import SERVICE
-from orchestrator.subjects.service.steps import expected_service
-from orchestrator.subjects.settings.layers import file_server_of_service
-from orchestrator.subjects.setup.layers import SETUP
-from orchestrator.text.config_syntax_helpers import FENCE_PATH
+from orchestrator.layers.layer_driver_types import (
+    ExpectedStack,
+    LayerStep,
+    Profile,
+    StepContext,
+    Subject,
+    drbd_disks_on,
+    expected_service,
+    expected_volume,
+)
+from orchestrator.subjects import exported_by_subjects
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact
 from states.model.goal import Step
 from states.model.layer_names import layer_id
-from states.model.profiles import FILE_SERVER_ROWS, PROFILES
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action
 
-
-def _with_plain_layers(*subjects: Subject) -> tuple[Subject, ...]:
-    """These subjects, and for each layer that none of them has, the `SUBJECT` of the folder with the layer's name."""
-    plain = [row.name for row in PROFILES["modern"] if all(row.name not in one.layers for one in subjects)]
-    return (*subjects, *(import_module(f"orchestrator.subjects.{name}.layers").SUBJECT for name in plain))
-
-
-MODERN_PROFILE = Profile(_with_plain_layers(SETUP, CLUSTER, GFS2, SAMBA, CTDB, WINBIND, FENCING))
-RHCS_PROFILE = Profile((RHCS,), base=MODERN_PROFILE, reboot_command=("/sbin/shutdown", "-r", "now"))
-_SERVER_LAYERS = {"samba", *(row.name for row in FILE_SERVER_ROWS)}
-FILE_SERVERS = Profile(tuple(one for one in MODERN_PROFILE.subjects if _SERVER_LAYERS & set(one.layers)))
-SERVICE_PROFILE = Profile((SERVICE, file_server_of_service(FILE_SERVERS)), base=MODERN_PROFILE)
-PROFILES_BY_NAME = {"modern": MODERN_PROFILE, "rhcs": RHCS_PROFILE}
-"""What `profile` in cluster.toml chooses from."""
+_SUBJECTS: tuple[Subject, ...] = exported_by_subjects("layers", "SUBJECT")
+MODERN_PROFILE = Profile("modern", tuple(sorted(_SUBJECTS, key=lambda one: not one.layers)))
+_OWN_PROFILES: list[Profile] = [make(MODERN_PROFILE) for make in exported_by_subjects("layers", "own_profile")]
+PROFILES_BY_NAME = {one.name: one for one in (MODERN_PROFILE, *_OWN_PROFILES)}
+SERVICE_PROFILE = PROFILES_BY_NAME["service"]
 
 
 def profile_named_in_config(config: Config) -> Profile:
@@ -106,7 +89,8 @@ def read_stack_layer_facts(sections: OutputSections, expected: ExpectedStack) ->
     drivers = expected.profile.drivers
     facts = (drivers[layer_id(name).kind].read(name, sections, expected) for name in expected.layers)
     return tuple(
-        evolve(fact, since=uptime_when_locks_hung(sections)) if fact.state is Layer.HUNG else fact for fact in facts
+        evolve(fact, since=expected.profile.hung_since(sections)) if fact.state is Layer.HUNG else fact
+        for fact in facts
     )
 
 
@@ -126,11 +110,3 @@ def layer_step_scripts(step: Step, config: Config) -> tuple[str, ...]:
     if step.resource or step.kind is Action.STOP_LAYER:
         return ()
     return profile_of(config).drivers[layer_id(step.layer).kind].scripts
-
-
-def fence_file_arguments(config: Config, node: str) -> tuple[str, ...]:
-    """The files with which this node switches another one off, as arguments of `write_files` on the node."""
-    files = profile_named_in_config(config).files(config, node)
-    return files_as_shell_arguments(
-        file for file in files if file.path == FENCE_PATH or file.path.startswith(FENCE_FOLDER)
-    )

@@ -82,3 +82,14 @@ def unprotected_mount_point_notes(text: str, mount: str, node: str) -> tuple[tup
     words = f"make `chattr +i` work for it on {node}, and delete {RECORD_PATHS['SEALED_FILE']} there"
     advice = Advice(first=ManualTask(ManualTaskKind.REPAIR_NODE, words, node))
     return ((f"{mount} can be written to while nothing is mounted there", advice),)
+
+
+def missing_programs(text: str) -> list[str]:
+    """The programs that a part of a look calls missing."""
+    return re.findall(r"^missing (\S+)$", text, re.MULTILINE)
+
+
+def count_smb_sessions(sections: OutputSections) -> int | None:
+    """How many clients smbd has: a count for IPv4, and one for IPv6."""
+    counts = (sections.get("sessions") or "").split()
+    return sum(map(int, counts)) if counts and all(map(str.isdecimal, counts)) else None

@@ -9,8 +9,7 @@ from collections.abc import Iterable, Iterator
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.subjects.firewall.firewalld import Packet, firewalld_verdict, interface_towards
-from orchestrator.subjects.service.section import ServiceSection
+from orchestrator.firewall.firewalld import Packet, firewalld_verdict, interface_towards
 from orchestrator.text.output_sections import OutputSections
 from states.health.boot_facts import FirewallBlockedService
 from states.model.distributions import all_unit_names
@@ -41,7 +40,7 @@ def client_endpoints(config: Config, node: str) -> Iterator[ClientEndpoint]:
         yield ClientEndpoint("nfs", address)
     for one in config.service.values():
         for service in PORTS:
-            if one.address and _has_unit_of_kind(one, service):
+            if one.address and _has_unit_of_kind(one.units, service):
                 yield ClientEndpoint(service, one.address.partition("/")[0], one.interface)
 
 
@@ -50,12 +49,12 @@ def mounts_served_by_samba(config: Config) -> list[str]:
     shared = {share.filesystem for share in config.share.values()} if config.samba.clustering != "none" else set()
     return [
         *(config.mounts[name] for name in sorted(shared) if name),
-        *(one.mount for one in config.service.values() if one.mount and _has_unit_of_kind(one, "samba")),
+        *(one.mount for one in config.service.values() if one.mount and _has_unit_of_kind(one.units, "samba")),
     ]
 
 
-def _has_unit_of_kind(service: ServiceSection, kind: str) -> bool:
-    return any(unit.removesuffix(".service") in all_unit_names(kind) for unit in service.units)
+def _has_unit_of_kind(units: list[str], kind: str) -> bool:
+    return any(unit.removesuffix(".service") in all_unit_names(kind) for unit in units)
 
 
 def endpoints_blocked_by_firewall(

@@ -15,8 +15,8 @@ from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comme
 from orchestrator.transport import CommandExited, Outcome, OutcomeUnknown, Transport, TransportFailure
 from states.model.goal import Step
 from states.model.profiles import layer_spec_by_name
+from states.model.running_config import Retirement
 from states.model.step_definition import WorksOn
-from states.subjects.drift.steps import Retirement
 
 COUNT_SCRIPT = read_scripts("node/disk_counters.sh")
 SCRIPT = strip_shell_comments(read_scripts("node/disk_counters.sh", "node/disk_progress.sh"))

@@ -6,8 +6,10 @@ prints.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from typing import Any
 
+from orchestrator.config import Config
 from orchestrator.drbd.look import SCRIPT as DRBD_SCRIPT
 from orchestrator.drbd.look import (
     ExpectedResource,
@@ -20,16 +22,11 @@ from orchestrator.drbd.look import (
 from orchestrator.drbd.other_resources import resources_not_in_config
 from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.profiles import read_stack_layer_facts
+from orchestrator.layers.state_reader_helpers import count_smb_sessions, missing_programs
 from orchestrator.node.job_record import parse_jobs
 from orchestrator.node.other_managers import ConfiguredResource, find_other_cluster_managers
 from orchestrator.node.records import parse_node_records, parse_supervisor_lock
-from orchestrator.subjects.fencing import all_arbiters
-from orchestrator.subjects.fencing.parse import parse_fencing_records, parse_last_fence
-from orchestrator.subjects.firewall.layers import FIREWALL
-from orchestrator.subjects.installation.parse import ExpectedInstallation, installation_facts
-from orchestrator.subjects.samba.layers import count_smb_sessions
-from orchestrator.subjects.service.parse import programs_for_missing_units
-from orchestrator.subjects.setup.parse import missing_programs
+from orchestrator.subjects import exported_by_subjects
 from orchestrator.text.output_sections import OutputSections, parse_seconds
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.consent import RecoveryRecord
@@ -41,13 +38,21 @@ from states.model.state_enums import Node
 SCRIPT = "\n".join(
     (
         read_scripts("node/look.sh", "node/look_managers.sh", "node/look_records.sh", "node/look_supervisor_lock.sh"),
-        read_scripts("node/look_job.sh", "node/load.sh", "subjects/installation/look.sh"),
-        all_arbiters.LOOK_SCRIPT,
-        FIREWALL.look_script,
+        read_scripts("node/look_job.sh", "node/load.sh", "firewall/look.sh"),
+        *exported_by_subjects("node_facts", "LOOK_SCRIPT"),
         DRBD_SCRIPT,
     )
 )
 """The functions that look at a node of any cluster. Those of a profile follow them."""
+
+
+FactsReader = Callable[[OutputSections], dict[str, Any]]
+"""Reads some fields of NodeFacts from a look."""
+
+
+def readers_of_subjects(config: Config | None, node: str) -> tuple[FactsReader, ...]:
+    """Without a configuration, they read only what needs no comparison with it."""
+    return tuple(make(config, node) for make in exported_by_subjects("node_facts", "facts_reader"))
 
 
 def node_facts_from_sections(
@@ -56,7 +61,7 @@ def node_facts_from_sections(
     expected: tuple[ExpectedResource, ...],
     seen_at: float,
     stack: ExpectedStack | None = None,
-    installation: ExpectedInstallation | None = None,
+    readers: Iterable[FactsReader] = (),
 ) -> NodeFacts:
     """Read the facts of one node from the sections of a look. If the look was cut off, the node is UNREACHABLE, with
     that as the reason."""
@@ -70,8 +75,10 @@ def node_facts_from_sections(
     layers = drbd + (read_stack_layer_facts(sections, stack) if stack is not None else ())
     seen = [(one, (one.resource, read_resource_state(name, sections, one, read[one.resource]))) for one in expected]
     updates = sections.get("updates")
-    installed = installation_facts(sections, installation)
-    lacks = installed["installation"].lacks if "installation" in installed else ()
+    of_subjects = {
+        key: value for one in readers or readers_of_subjects(None, name) for key, value in one(sections).items()
+    }
+    lacks = of_subjects["installation"].lacks if "installation" in of_subjects else ()
     return NodeFacts(
         name,
         Node.REACHABLE,
@@ -91,10 +98,8 @@ def node_facts_from_sections(
         freeze_uptimes=tuple(parse_seconds(word) / 100 for word in (sections.get("froze") or "").split()),
         off_since=parse_seconds(sections.get("off-since") or "") / 100,
         **_parse_recovery_records(sections.get("recovery") or ""),
-        **installed,
-        fencing=parse_fencing_records(sections.get("fencing") or ""),
+        **of_subjects,
         waiting_updates=None if updates is None else tuple(updates.split()),
-        last_fence=parse_last_fence(sections.get("last-fence") or ""),
         records=parse_node_records(sections.get("kept")),
         maintenance=(sections.get("maintenance") or "").strip(),
         lease_holder=_current_lease_holder(
@@ -128,9 +133,9 @@ def _package_install_command(
     if drbd:
         missing += missing_programs(sections.get("os") or "")
         missing += ["drbd.ko"] if (sections.get("proc-drbd") or "").strip() in ("absent", "absent none") else []
-    return here.install_command(
-        (*missing, *programs_for_missing_units(sections, stack.moving if stack is not None else ()))
-    )
+    if stack is not None:
+        missing += (name for one in stack.profile.subjects for name in one.missing_programs(sections, stack))
+    return here.install_command(tuple(missing))
 
 
 def _current_lease_holder(text: str, boot_id: str, uptime: float) -> str:

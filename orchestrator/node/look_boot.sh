@@ -3,7 +3,7 @@
 # Arguments: MOUNT... -- then for each resource NAME MINOR DISK. $clustered: the smb.conf of shares that several nodes serve; $shared: mounts
 # that Samba serves; $ports: DRBD's, a filter as `ss` takes it.
 # grep filters long outputs, because a shell reads a pipe byte by byte. The limits are for a busy node: systemd was seen to take more than 10 s for its answer.
-# Needs: drbd/look_disk.sh layers/look.sh node/look.sh node/look_managers.sh subjects/cluster/look.sh subjects/firewall/look.sh subjects/gfs2/look.sh subjects/samba/look.sh
+# Needs: drbd/look_disk.sh layers/look.sh node/look.sh node/look_managers.sh subjects/cluster/look.sh firewall/look.sh subjects/gfs2/look.sh subjects/samba/look.sh
 look_boot() {
 	say init
 	if [ -d /run/systemd/system ]; then printf 'systemd\n'; else printf 'sysv\n'; fi

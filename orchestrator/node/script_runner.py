@@ -49,7 +49,6 @@ from orchestrator.node.steps import CALLS, step_shell_command, step_timeout_seco
 from orchestrator.node.steps import SCRIPT as ACT_SCRIPT
 from orchestrator.node_call import call_node, script_output
 from orchestrator.remote_command import Command, CommandEffect
-from orchestrator.subjects.installation.parse import ExpectedInstallation
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts, shorten_script, strip_shell_comments
 from orchestrator.text.sanitize import decode_and_sanitize
@@ -134,7 +133,7 @@ class NodeScriptRunner:
         self._file = file if compare else None
         self._expected = {name: self._build_expected_resources(name) for name in config.node_names}
         self._stacks = {name: expected_stack(config, name) for name in config.node_names}
-        self._installations = {name: ExpectedInstallation(config, name) for name in config.node_names}
+        self._readers = {name: look.readers_of_subjects(config, name) for name in config.node_names}
         looks, acts = (tuple(map(shorten_script, scripts)) for scripts in _probe_and_action_scripts(config))
         self._calls: dict[tuple[str, bool, bool], str] = {}
         self._look_script, self._script = "\n".join(looks), "\n".join((*looks, *acts, f"lease_who={shlex.quote(who)}"))
@@ -413,7 +412,7 @@ class NodeScriptRunner:
             self.transport, Command(node, ("sh", "-c", script), effect, limit), working
         )
         return parse_node_reply(
-            node, outcome, self.expected_resources(node), self._clock(), self._stacks[node], self._installations[node]
+            node, outcome, self.expected_resources(node), self._clock(), self._stacks[node], self._readers[node]
         )
 
 
@@ -442,7 +441,7 @@ def parse_node_reply(
     expected: tuple[ExpectedResource, ...],
     at: float,
     stack: ExpectedStack | None = None,
-    installation: ExpectedInstallation | None = None,
+    readers: tuple[look.FactsReader, ...] = (),
 ) -> NodeReply:
     """Parse the outcome of a round trip into facts, step results and the lease. Pure."""
     if isinstance(outcome, CommandNotSent):
@@ -456,7 +455,7 @@ def parse_node_reply(
         late = isinstance(outcome, OutcomeUnknown) and outcome.why is TransportFailure.TIMEOUT
         facts = evolve(_unreachable_node_facts(node, at, str(outcome)), late=late)
     else:
-        facts = look.node_facts_from_sections(node, sections, expected, at, stack, installation)
+        facts = look.node_facts_from_sections(node, sections, expected, at, stack, readers)
         if not facts.reachable:
             late = outcome.code in TIMED_OUT_CODES
             facts = evolve(facts, why=_explain_incomplete_reply(outcome), look_hangs=late, late=late)

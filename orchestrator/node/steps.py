@@ -10,14 +10,13 @@ from orchestrator.drbd.step_call import OutgoingStep, StepCall
 from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.subjects import exported_by_subjects
-from orchestrator.subjects.firewall.layers import FIREWALL
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.goal import Step
 from states.model.profiles import layer_spec_by_name
 from states.model.step_definition import StepKind
 
-SCRIPT = "\n".join((read_scripts("node/lease.sh"), FIREWALL.act_script, drbd.SCRIPT, read_scripts("node/records.sh")))
+SCRIPT = "\n".join((read_scripts("node/lease.sh", "firewall/act.sh"), drbd.SCRIPT, read_scripts("node/records.sh")))
 """The functions that act on a node of any cluster. Those of a profile follow them."""
 CALLS: dict[StepKind, StepCall] = {
     kind: call for calls in (drbd.CALLS, *exported_by_subjects("steps", "CALLS")) for kind, call in calls.items()

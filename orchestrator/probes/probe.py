@@ -12,7 +12,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind
-from states.subjects.verify.record import KnownVerifies
+from states.model.verify_record import KnownVerifies
 
 
 @frozen

@@ -5,8 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
-from attrs import evolve
-
 from orchestrator.config import Config
 from orchestrator.config.shared_settings import files_with_any_text
 from orchestrator.config.tolerated_mistakes import sample_password_problems, unexpanded_variable_warnings
@@ -17,13 +15,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each
 from orchestrator.probes.as_found import as_found_findings
 from orchestrator.probes.upkeep import upkeep_findings
-from orchestrator.subjects.adoption.settle_defaults import kept_default_problems
-from orchestrator.subjects.comparison.offers import offer_findings
-from orchestrator.subjects.comparison.run import compare_nodes
-from orchestrator.subjects.domain.membership import domain_findings, serving_by_node
-from orchestrator.subjects.domain.node_calls import DomainNodes
-from orchestrator.subjects.fencing.section import unsafe_agent_problems
-from orchestrator.subjects.shares.findings import share_findings
+from orchestrator.subjects import exported_by_subjects
 from states.health.boot_facts import BootFacts
 from states.health.cluster_findings import collect_findings
 from states.health.corosync_token import token_timeout_findings
@@ -32,7 +24,6 @@ from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import CHECK, Advice, advise_decision, advise_edit
 from states.model.state_enums import Direction
 
-UNSAFE_AGENT = ProblemKind("unsafe-agent", Severity.WARNING)
 UNEXPANDED_VARIABLE = ProblemKind("unexpanded-variable", Severity.NOTICE)
 SAMPLE_PASSWORD = ProblemKind("sample-password", Severity.WARNING)
 LEGACY_SSH = ProblemKind("legacy-ssh", Severity.NOTICE)
@@ -48,17 +39,13 @@ async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> tupl
     config, boots = remote.config, await _read_boot_facts(remote, facts)
     return (
         *config_warning_findings(config),
-        *kept_default_problems(config),
         *legacy_ssh_findings(config),
         *world_readable_findings(config),
         *status_page_access_findings(config),
         *await stray_dns_address_findings(config),
         *await upkeep_findings(remote, facts),
         *await as_found_findings(remote, facts),
-        *await share_findings(config, remote.transport, facts),
-        *await compare_nodes(remote.transport, config, facts),
-        *await offer_findings(config, remote.transport, facts),
-        *await domain_findings(DomainNodes(config, remote.transport, serving_by_node(config, facts))),
+        *[one for find in exported_by_subjects("findings", "set_up_findings") for one in await find(remote, facts)],
         *corosync_token_findings(config, boots),
         *collect_findings(config.build_goal(Direction.UP), facts, boots),
     )
@@ -195,21 +182,14 @@ async def _read_boot_facts(remote: NodeScriptRunner, facts: ClusterFacts) -> tup
 
 
 def config_warning_findings(config: Config) -> Iterator[Problem]:
-    """Fence agents that are refused, and secrets that are published or look like variables."""
-    for name, node in config.node.items():
-        for text in unsafe_agent_problems(name, node.fence):
-            found = _finding_from_warning(UNSAFE_AGENT, config, text)
-            if node.fence is not None and node.fence.why_agent_untrusted:
-                what = f"{found.what}. The agent is not used, so {name} has to be switched off by hand"
-                found = evolve(found, what=what, severity=Severity.CRITICAL)
-            yield found
+    """Secrets that are published or look like variables."""
     for text in sample_password_problems(config):
-        yield _finding_from_warning(SAMPLE_PASSWORD, config, text)
+        yield finding_from_warning(SAMPLE_PASSWORD, config, text)
     for text in unexpanded_variable_warnings(config):
-        yield _finding_from_warning(UNEXPANDED_VARIABLE, config, text)
+        yield finding_from_warning(UNEXPANDED_VARIABLE, config, text)
 
 
-def _finding_from_warning(kind: ProblemKind, config: Config, text: str) -> Problem:
+def finding_from_warning(kind: ProblemKind, config: Config, text: str) -> Problem:
     """Turn a warning of the configuration into a problem. `text`: as the configuration reports it, `key: what is wrong.
     What to do`."""
     key, _, rest = text.partition(": ")

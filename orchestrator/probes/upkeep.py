@@ -1,4 +1,4 @@
-"""The part of `orchestrate check` that is about routine work: DRBD's settings, the fence handler and backups."""
+"""The part of `orchestrate check` that is about DRBD's settings and the fence handler."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ from orchestrator.drbd.definitions.parse_dump import DefinedResource, parse_defi
 from orchestrator.node import look
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each, call_node, script_output
-from orchestrator.subjects.snapshots.view import find_abandoned_snapshots
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -21,7 +20,7 @@ from states.health.fence_handler_limits import KERNEL_DOMAIN, FenceHandlerLimits
 from states.health.risky_settings import ResourceSettings, missing_handler_finding, risky_setting_findings
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import Advice, advise_decision, orchestrate_command
+from states.model.remedy import advise_decision
 
 DUMP = f"{look.SCRIPT}\nwhich_generation\n[ $old = yes ] || $adm --dry-run dump 2>/dev/null"
 """A dry run also works on a node that lacks its address. The drbdadm of 8.3 is not asked, as in a look."""
@@ -88,27 +87,15 @@ def parse_fence_handler_limits(node: str, text: str) -> FenceHandlerLimits:
     )
 
 
-SNAPSHOT_LEFT = ProblemKind("snapshot-left", Severity.WARNING)
 NO_FLUSHES = ProblemKind("no-flushes", Severity.NOTICE)
 
 
 async def upkeep_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
-    """Find problems with DRBD's settings, the fence handler and left-over backup snapshots. Only nodes that answer are
-    asked."""
-    nodes = [node.name for node in facts.nodes if node.reachable]
+    """Find problems with DRBD's settings and the fence handler. Only nodes that answer are asked."""
     found = [*flush_findings(remote.config), *await drbd_setting_findings(remote, facts)]
-    storage = (name for name in nodes if name in remote.config.storage_nodes)
-    by_node = await ask_each(storage, partial(_findings_of_node, remote))
-    return [*found, *chain.from_iterable(by_node.values())]
-
-
-async def _findings_of_node(remote: NodeScriptRunner, node: str) -> list[Problem]:
-    found = list(fence_handler_findings(await fetch_fence_handler_limits(remote, node)))
-    for name in await find_abandoned_snapshots(remote, node):
-        what = f"a backup of {name} has left its snapshot, which slows down writes"
-        advice = Advice("to remove it", orchestrate_command("backup", name, "--remove"))
-        found.append(Problem(SNAPSHOT_LEFT, node, what, "no backup is running there", advice))
-    return found
+    storage = (name for name in remote.config.storage_nodes if facts.node(name).reachable)
+    limits = await ask_each(storage, partial(fetch_fence_handler_limits, remote))
+    return [*found, *chain.from_iterable(map(fence_handler_findings, limits.values()))]
 
 
 def flush_findings(config: Config) -> Iterator[Problem]:

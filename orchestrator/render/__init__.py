@@ -18,20 +18,23 @@ from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.drbd.forecasts import build_forecaster, losses_of_serving_nodes
 from orchestrator.node.job_record import describe_job
-from orchestrator.render.addresses import address_lines, describe_move
+from orchestrator.render.addresses import address_lines, describe_move, places_of_clients
 from orchestrator.render.next_step import next_step_lines
 from orchestrator.render.what_if import what_if_table
 from orchestrator.run.journal import Record, UnfinishedStep
-from orchestrator.subjects.shares.addresses import places_of_clients
 from orchestrator.text.wrap_text import one_sentence_per_line, wrap_to_width
 from states.diagnosis import Cause, Diagnosis
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import describe_awaited_event
+from states.diagnosis.quorum import describe_tie_breaker_links, quorum_warnings
+from states.diagnosis.take_over_doubts import rehearsal_problems
 from states.health.alarms import is_lowest_faulty_layer
 from states.health.assessment import Assessment
+from states.health.cluster_findings import find_differences
 from states.health.data_safety import CopiesState
-from states.health.last_tests import RESTORE_INTERRUPTED, failed_drill_problems
+from states.health.last_tests import RESTORE_INTERRUPTED, failed_drill_problems, last_drill
 from states.health.problem_kinds import KINDS_OF_STATES, UNGUARDED
+from states.health.risky_settings import why_takeover_is_disabled
 from states.health.room import FileSystemRoom, file_system_rooms
 from states.health.self_repair import self_repair_seen
 from states.health.serving_summary import ServingState, ServingSummary, list_names, why_unreachable
@@ -62,12 +65,8 @@ from states.rules.config_safety_rules import find_unusable_definition
 from states.rules.jobs import advice_to_give_up, seen_job, unfinished_jobs
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.supervisor_limits import TAKEN_DOWN, refuse_node_in_maintenance
-from states.subjects.drift.problems import STANDING_KINDS, drift_problems, why_takeover_is_disabled
-from states.subjects.drill.last import last_drill
-from states.subjects.installation.leadership import supervisor_status_of_nodes
-from states.subjects.quorum.messages import describe_tie_breaker_links, quorum_warnings
-from states.subjects.rehearsal.problems import rehearsal_problems
-from states.subjects.symptoms.problems import next_step_with_symptoms
+from states.subjects import exported_by_subjects
+from states.watch.leadership import supervisor_status_of_nodes
 from states.watch.state_colours import (
     GOOD,
     HARMLESS_CAUSES,
@@ -276,9 +275,8 @@ def _print_problems(
             print_wrapped(out, f"{problem.what}: {problem.evidence}", "yellow")
     for problem in (one for one in unfit_disk_problems(goal, facts) if one.kind not in listed):
         print_wrapped(out, f"{problem.evidence}.", "yellow")
-    for remark in (one for one in drift_problems(goal, facts) if one.kind not in listed):
-        # `up` does not do that, so it is not the next step
-        until = f"; {remark.advice}" if remark.kind in STANDING_KINDS else ""
+    for remark in (one for one in find_differences(goal, facts) if one.kind not in listed):
+        until = f"; {remark.advice}" if remark.kind.outlasts_up else ""
         print_wrapped(out, f"{remark.evidence}{until}", "bold red" if remark.kind is UNGUARDED else "yellow")
     for node in facts.nodes if goal.stack is not None else ():
         for fencing in node.fencing:
@@ -518,7 +516,9 @@ def print_supervisor_and_next_step(
     watching = supervisor_status(config, facts)
     if watching.watched is not None:
         print_wrapped(make_console(stream), watching.sentence)
-    advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), found)
+    advice = next_step(config.build_goal(Direction.UP), facts)
+    for correct in exported_by_subjects("problems", "next_step_with_symptoms"):
+        advice = correct(advice, found)
     print_next_step(self_repair_seen(build_forecaster(config, facts)).next_step(advice), stream)
 
 

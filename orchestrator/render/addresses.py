@@ -12,6 +12,8 @@ from states.model.address_move import ADDRESSES_LAYER
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Layer
 
+MOST_NAMED_SHARES = 5
+
 
 def _holder_of_each_address(config: Config, facts: ClusterFacts) -> dict[str, str | None]:
     holders = address_holders(facts)
@@ -52,3 +54,16 @@ def describe_move(config: Config, facts: ClusterFacts) -> str:
         f"The addresses were moved away from {emptied}. It takes them only while {other} cannot serve. "
         "To give them back: orchestrate move --back"
     )
+
+
+def places_of_clients(config: Config) -> list[str]:
+    """Each share and export with its address, and the addresses of the other services. For many shares, it is only the
+    server's address, at which a client sees the list of them."""
+    samba, nfs = next(iter(config.samba_addresses), ""), config.nfs_address
+    others = [one.address.partition("/")[0] for one in config.service.values()]
+    shares = [f"//{samba}/{share}" for share in config.share if samba]
+    return [
+        *(shares if len(shares) <= MOST_NAMED_SHARES else [f"//{samba}"]),
+        *(f"{f'[{nfs}]' if ':' in nfs else nfs}:{config.folder_of(one)}" for one in config.export.values() if nfs),
+        *(address for address in others if address not in ("", samba, nfs)),
+    ]

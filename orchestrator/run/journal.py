@@ -31,8 +31,8 @@ from orchestrator.durable_files import write_atomically
 from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import is_other_live_local_holder
 from orchestrator.text.redact import redact_secrets_in_json
+from states.machines.all_tables import STEP_KINDS
 from states.model.generation_identifiers import Identifiers
-from states.subjects.splitbrain.steps import DISCARDS
 
 Record = dict[str, Any]
 NEWER_FORMAT_PREFIX = re.compile(rb"v(\d+) ")
@@ -48,6 +48,7 @@ TAIL_READ_BYTES = 1 << 16
 """Bytes that are read at once from the end."""
 COPIED_KEY = "copied"
 """Marks a record that is in an older part, too."""
+DISCARDS = tuple(name for name, kind in STEP_KINDS.items() if kind.discards)
 KEEP_LATEST_BY_KIND = {
     "known": ("resource", "node"),
     "marked": ("node",),
@@ -242,7 +243,7 @@ def records_kept_after_rotation(records: Iterable[Record], since: float) -> Iter
             about = kind, *(record.get(name) for name in KEEP_LATEST_BY_KIND[kind])
         elif kind in ("intent", "outcome", "run"):
             about = kind, record["run" if kind == "run" else "op"]
-            is_discard = record.get("key", "").startswith(tuple(one.value for one in DISCARDS))
+            is_discard = record.get("key", "").startswith(DISCARDS)
             if kind != "intent" and record["at"] < since and not is_discard:
                 kept.pop(("intent", record.get("op")), None)
                 continue

@@ -33,10 +33,7 @@ from orchestrator.probes.probe import Question
 from orchestrator.probes.probe_alarms import create_probe_alarms
 from orchestrator.probes.viewer import ViewerProbes
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
-from orchestrator.subjects.adoption.run_surveys import settle_defaults_by_nodes, survey_and_complete_config
-from orchestrator.subjects.rehearsal.node_calls import TrialRunner
-from orchestrator.subjects.rehearsal.rehearser import Rehearser
-from orchestrator.subjects.rehearsal.system_disk import cover_read_only_folders
+from orchestrator.subjects import exported_by_subjects
 from orchestrator.subjects.verify.scheduler import VerifyScheduler
 from orchestrator.supervisor import systemd_notify
 from orchestrator.supervisor.config_change_alarm import COMPARE_SECONDS, ConfigChangeAlarm
@@ -57,6 +54,7 @@ from orchestrator.supervisor.supervisor import (
     maintenance_from_journal,
     repair_history_from_journal,
 )
+from orchestrator.supervisor.system_disk import cover_read_only_folders
 from orchestrator.supervisor.unwatched_clusters import UnwatchedReporter, config_if_alerts_usable, unwatched_with_alarm
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts
@@ -319,11 +317,11 @@ class SupervisorDaemon:
     async def _supervise_or_stand_by(self, written: Config, group: TaskGroup) -> None:
         """Watch a cluster, and stand by whenever another supervisor does."""
         transport, turn = self.transport(written), LeadBeginning()
-        rehearsing = anyio.CancelScope()
+        on_node = anyio.CancelScope()
         try:
             config = await self._complete_config_from_nodes(written, transport, group)
-            if config.supervise.rehearses and config.path == NODE_CONFIG and self.host in config.storage_nodes:
-                group.start_soon(self._rehearse, config, transport, rehearsing)
+            if config.path == NODE_CONFIG and self.host in config.storage_nodes:
+                group.start_soon(self._run_subjects_on_node, config, transport, on_node)
             while True:
                 try:
                     return await self._build_and_run_supervisor(config, written, transport, turn)
@@ -336,18 +334,20 @@ class SupervisorDaemon:
                             silent={name: StreamBroken(name, why, True) for name, why in silent.items()}
                         )
         finally:
-            rehearsing.cancel()
+            on_node.cancel()
             with anyio.CancelScope(shield=True), anyio.move_on_after(CLOSE_TIMEOUT_SECONDS):
                 await transport.aclose()
 
-    async def _rehearse(self, config: Config, transport: Transport, until: anyio.CancelScope) -> None:
+    async def _run_subjects_on_node(self, config: Config, transport: Transport, until: anyio.CancelScope) -> None:
         def latest() -> ClusterSnapshot | None:
             shown = self._board.shown.get(config.cluster.name)
             return shown.snapshot if shown is not None else None
 
+        log = self.log.bind(cluster=config.cluster.name)
         with until:
-            log = self.log.bind(cluster=config.cluster.name)
-            await Rehearser(TrialRunner(config, transport), self.host, latest, log).run()
+            async with anyio.create_task_group() as group:
+                for run in exported_by_subjects("supervise", "run_on_node"):
+                    group.start_soon(run, config, transport, self.host, latest, log)
 
     async def _watch_until_turn(self, config: Config, transport: Transport, error: LeaseHeldError) -> LeadBeginning:
         """Watch as a standby until this supervisor's turn to lead comes. With supervisors on the nodes there is always
@@ -470,12 +470,15 @@ class SupervisorDaemon:
         """Complete the configuration with the values that it leaves to the nodes. Retries until one of them answers."""
         while True:
             try:
-                surveyed = await survey_and_complete_config(config, transport)
-                return await settle_defaults_by_nodes(surveyed, transport, self.journal(config))
+                completed = config
+                for complete in exported_by_subjects("supervise", "complete_config"):
+                    completed = await complete(completed, transport, self.journal(config))
             except RefusedError as error:
                 self.log.warning("waiting_for_nodes", cluster=config.cluster.name, seen=error.refused.evidence)
                 self._report_cluster_unwatched(config, error.refused.evidence, group)
                 await anyio.sleep(RETRY_SECONDS)
+            else:
+                return completed
 
     def _restart_http_if_changed(self, group: TaskGroup) -> None:
         """Serve the page, /metrics, /healthz and /readyz of all clusters, as `config_of_page` says."""

@@ -13,8 +13,6 @@ from anyio import to_thread
 from attrs import define, field
 
 from orchestrator.config import Config
-from orchestrator.node.run_health_checks import AGE_LIMIT_SECONDS
-from orchestrator.node_call import script_output
 from orchestrator.run.history import (
     NodeHistoryError,
     append_history,
@@ -27,8 +25,7 @@ from orchestrator.run.history import (
     write_sign_of_life_on_node,
 )
 from orchestrator.run.journal import Journal, Record
-from orchestrator.subjects.service.health_checks import parse_unit_age_seconds, unit_age_script
-from orchestrator.subjects.service.unit_stops import parse_unit_stops, unit_stops_script
+from orchestrator.subjects import exported_by_subjects
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker, link_timeout_seconds
 from orchestrator.transport import Transport
@@ -43,7 +40,6 @@ from states.history.records import (
     SignOfLife,
     deed_from_supervisor_journal,
 )
-from states.model.state_enums import Role
 from states.model.step_kinds import Action
 from states.planning.repair.plan import REPAIR
 from states.watch.cluster_condition import fences_of, pauses_of
@@ -209,9 +205,10 @@ class HistoryRecorder:
             except NodeHistoryError as error:
                 self.log.info("history_not_read", node=node, seen=str(error))
                 return
-        for node, section in product(tracker.serving_from_the_start, sections):
-            if said := await self._ask_node(node, unit_age_script(section)):
-                starts.append(self.clock() - parse_unit_age_seconds(said))
+        for node, read_ages in product(
+            tracker.serving_from_the_start, exported_by_subjects("supervise", "seconds_since_starts")
+        ):
+            starts += [self.clock() - age for age in await read_ages(self.config, self.transport, node)]
         known = (*self.recent.records, *on_node)
         watched = (one.at for one in known if isinstance(one, Condition | SignOfLife) and one.watch != tracker.watch)
         if starts and max(starts) > max(watched, default=math.inf) and tracker is self._tracker:
@@ -221,14 +218,8 @@ class HistoryRecorder:
         """systemd knows if a unit has stopped on the Primary while no supervisor ran."""
         await self._first_snapshot.wait()
         nodes = self._snapshot.facts.nodes if self._snapshot is not None else ()
-        for node, section in product(nodes, self.config.service.values()):
-            if section.units and section.mount and node.side(section.resource).role is Role.PRIMARY:
-                said, now = await self._ask_node(node.name, unit_stops_script(section)), self.clock()
-                self._record_once(one.as_pause(node, now) for one in parse_unit_stops(said))
-
-    async def _ask_node(self, node: str, script: str) -> str:
-        """Empty if the node does not answer."""
-        return await script_output(self.transport, node, script, limit=AGE_LIMIT_SECONDS)
+        for node, read_pauses in product(nodes, exported_by_subjects("supervise", "unseen_pauses")):
+            self._record_once(await read_pauses(self.config, self.transport, node, self.clock))
 
     async def _sign_forever(self) -> None:
         while True:

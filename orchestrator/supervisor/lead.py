@@ -18,15 +18,14 @@ from orchestrator.supervisor.supervisor import snapshot_with_alarms
 from states.history.records import HistoryRecord
 from states.model.generation_identifiers import Identifiers
 from states.model.state_enums import Direction
-from states.subjects.installation.leadership import (
+from states.watch.cluster_snapshot import ClusterSnapshot
+from states.watch.leadership import (
     LEAVING_UNSEEN,
     is_lead_free,
     is_leader_only_late,
     leader_to_replace,
-    leaders_seen,
     rank_of_host,
 )
-from states.watch.cluster_snapshot import ClusterSnapshot
 
 STEADY_SECONDS = 3.0
 """For which a supervisor has to be the better one before it takes the lead. A move passes through other roles."""
@@ -69,7 +68,7 @@ class LeadWaiter:
             self.snapshot = snapshot
             self._news.set()
             self.history.on_snapshot(snapshot)
-            hosts = " and ".join(sorted(one.host for one in leaders_seen(snapshot.facts)))
+            hosts = " and ".join(sorted(one.host for one in snapshot.facts.leaders))
             leader = f"the supervisor on {hosts}" if hosts else "no supervisor"
             alarmed = snapshot_with_alarms(self.remote.config, snapshot, observer.ledger)
             self.show(evolve(alarmed, doing=f"{leader} is in charge, and this one stands by"))

@@ -8,7 +8,7 @@ from attrs import define, field
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import Transport
-from states.subjects.installation.facts import RebootNote
+from states.model.installation import RebootNote
 from states.watch.alarm_timing import note_changes
 from states.watch.cluster_snapshot import ClusterSnapshot
 

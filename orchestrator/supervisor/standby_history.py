@@ -21,7 +21,6 @@ from orchestrator.transport import Transport
 from states.history.periods import BRIDGE_SECONDS
 from states.history.records import SIGN_ON_NODE_SECONDS, Condition, HistoryRecord, SignOfLife
 from states.model.problem import Severity
-from states.subjects.installation.leadership import leaders_seen
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 READ_SECONDS = 20.0
@@ -61,7 +60,7 @@ class StandbyHistory:
         self._seen += new
         if new or before is None or before.moves[-1:] != snapshot.moves[-1:] or before.leases != snapshot.leases:
             self._news_at = anyio.current_time()
-        hosts = frozenset(one.host for one in leaders_seen(snapshot.facts))
+        hosts = frozenset(one.host for one in snapshot.facts.leaders)
         self._leader_hosts = hosts or self._leader_hosts
 
     def records_since_leader_was_lost(self) -> tuple[HistoryRecord, ...]:

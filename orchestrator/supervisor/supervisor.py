@@ -24,7 +24,7 @@ from orchestrator.errors import OrchestrateError
 from orchestrator.node.lease import is_holder_dead, is_supervisor_holder
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.run.journal import Journal, Record
-from orchestrator.subjects.rehearsal.system_disk import cover_read_only_folders, release_reserve_if_full
+from orchestrator.subjects.service.checker import ServiceChecker
 from orchestrator.supervisor.listeners.protocols import (
     ListenerThatHandsOver,
     ListenerWithAlarms,
@@ -40,7 +40,7 @@ from orchestrator.supervisor.repair import (
     step_had_no_effect,
     was_sole_primary_just_lost,
 )
-from orchestrator.supervisor.service_checker import ServiceChecker
+from orchestrator.supervisor.system_disk import cover_read_only_folders, release_reserve_if_full
 from states.health.assessment import Assessment
 from states.health.problem_kinds import alarm_from_record
 from states.health.unserved import facts_with_probed_outages

@@ -10,15 +10,14 @@ import shlex
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from attrs import asdict, evolve
+from attrs import asdict, evolve, frozen
 
 from orchestrator.config import Config
 from orchestrator.drbd.forecasts import build_forecaster, repair_policies
 from orchestrator.node.job_record import describe_job
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.node.records import drill_to_json
-from orchestrator.render.addresses import describe_move
-from orchestrator.subjects.shares.addresses import places_of_clients
+from orchestrator.render.addresses import describe_move, places_of_clients
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, SnapshotBoard
 from orchestrator.supervisor.observe.condition_tracker import moving_addresses
 from orchestrator.text.wrap_text import split_prose_and_commands
@@ -59,6 +58,18 @@ ONLY_AFTER_LOGIN = (
 )
 URGENCY_BY_SEVERITY = {Severity.CRITICAL: "now", Severity.WARNING: "soon", Severity.NOTICE: "busy"}
 """How soon somebody has to come, as docs/reference/alarms.md says it."""
+
+
+@frozen
+class WallAndMonotonicTime:
+    """The same moment twice: seconds since the epoch, and of this process's own clock, in which facts are dated."""
+
+    wall: float
+    own: float
+
+    def to_wall_time(self, own: float) -> float:
+        """Seconds since the epoch of a moment of the own clock."""
+        return self.wall - self.own + own
 
 
 def who_is_changing_cluster(snapshot: ClusterSnapshot) -> str:

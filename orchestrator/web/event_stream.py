@@ -11,15 +11,16 @@ from typing import Any
 
 import anyio
 
+from orchestrator.subjects import exported_by_subjects
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, SnapshotBoard
 from orchestrator.web.cluster_json import (
     UNWATCHED_STATUS,
+    WallAndMonotonicTime,
     cluster_list_row,
     cluster_page_sections,
     history_section,
     unwatched_cluster_status,
 )
-from orchestrator.web.split_brain_json import WallAndMonotonicTime, split_brains_to_json
 from states.history.incidents import History
 from states.model.facts import ClusterFacts
 
@@ -87,7 +88,7 @@ class ClusterChangeTracker:
         self._has_login = has_login
         self._sent: dict[str, str] = {}
         self._facts: ClusterFacts | None = None
-        self._splits = "[]"
+        self._parts_of_subjects: dict[str, str] = {}
         self._history: History | None = None
         self._history_json = "null"
 
@@ -103,8 +104,12 @@ class ClusterChangeTracker:
         found = {key: compact_json(value) for key, value in sections.items()}
         if shown is not None:
             if shown.snapshot.facts is not self._facts:
-                self._facts, self._splits = shown.snapshot.facts, compact_json(split_brains_to_json(shown, now))
-            found["splits"] = self._splits
+                self._facts = shown.snapshot.facts
+                parts = (
+                    part for make in exported_by_subjects("page", "page_parts") for part in make(shown, now).items()
+                )
+                self._parts_of_subjects = {key: compact_json(value) for key, value in parts}
+            found |= self._parts_of_subjects
             if shown.recent is not None:
                 history = shown.recent.history(shown.snapshot.at)
                 if history is not self._history:

@@ -76,8 +76,8 @@ class StatusWebSite:
 
     async def _events(self, request: HttpRequest) -> AsyncGenerator[bytes]:
         """Yield the events of one page, for as long as its request would still be accepted."""
+        from orchestrator.web.cluster_json import WallAndMonotonicTime
         from orchestrator.web.event_stream import LOGGED_OUT_EVENT, ClusterRowCache, stream_page_events
-        from orchestrator.web.split_brain_json import WallAndMonotonicTime
 
         self._rows = self._rows or ClusterRowCache(self._board)
         stays = self._streams.count(request.client) < MOST_STREAMS_OF_ONE_CLIENT

@@ -40,6 +40,7 @@ from states.health.problem_kinds import (
     UNSEEN,
     WARNING,
 )
+from states.health.risky_settings import missing_safeguard_problems
 from states.health.room import full_file_system_alarms
 from states.health.serving_summary import ServingSummary, is_out_of_sight
 from states.health.unserved import address_alarms
@@ -68,8 +69,7 @@ from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.waiting_advice import advice_while_fence_runs, advice_while_io_frozen
 from states.rules.node_reachability import evidence_node_is_running, how_to_fence_node, task_for_silent_node
-from states.subjects.drift.problems import missing_safeguard_problems
-from states.subjects.splitbrain.assessment import SideSummary, assess_without_victim_plans
+from states.subjects import exported_by_subjects
 
 S, L = Resource, Layer
 
@@ -330,10 +330,7 @@ def _resource_alarms(
     elif state is S.FROZEN and not pair.has_unobserved_side:
         remedy = advice_while_io_frozen(goal, facts) or remedy
     elif state is S.SPLIT_BRAIN:
-        evidence, remedy = (
-            _describe_split_brain(goal, facts, wanted.name),
-            Advice(command=orchestrate_command("recover-splitbrain", wanted.name, "--plan")),
-        )
+        remedy = Advice(command=orchestrate_command("recover-splitbrain", wanted.name, "--plan"))
     elif state is S.DIVERGED and writers:  # what `status` says of the copies holds only for the moment of its look
         evidence = f"{sides}; {' and '.join(writers)} can still write, so this can become a split brain"
         remedy = (
@@ -341,7 +338,14 @@ def _resource_alarms(
             if len(writers) == 1
             else Advice("to see what each node has changed by now", orchestrate_command("status"))
         )
+    evidence = _evidence_of_subjects(goal, facts, wanted, state) or evidence
     yield Problem(kind, wanted.name, f"{wanted.name} {what}", evidence.removeprefix(f"{state.value}: "), remedy)
+
+
+def _evidence_of_subjects(goal: Goal, facts: ClusterFacts, wanted: WantedResource, state: Resource) -> str:
+    """Empty unless a subject knows more about this state of a resource with two copies."""
+    known = () if wanted.node_pair_links else exported_by_subjects("problems", "EVIDENCE_BY_STATE")
+    return next((describers[state](goal, facts, wanted.name) for describers in known if state in describers), "")
 
 
 def _missing_safeguard_alarms(goal: Goal, facts: ClusterFacts, wanted: WantedResource, pair: Pair) -> Iterator[Problem]:
@@ -370,23 +374,6 @@ def _missing_tie_breaker_alarms(facts: ClusterFacts, wanted: WantedResource, kep
             f"{third} is not connected to {' and '.join(lost)}",
             Advice(command=UP, first=ManualTask(ManualTaskKind.MAKE_REACHABLE, f"make {third} reachable", third)),
         )
-
-
-def _describe_split_brain(goal: Goal, facts: ClusterFacts, resource: str) -> str:
-    """What each side changed, and what would happen if the sides connected."""
-    found = assess_without_victim_plans(goal, facts, resource)
-    idle = [side.node for side in found.sides if side.role != Role.PRIMARY.value]
-    free = f"; {found.harmless} has changed nothing" if found.harmless in idle else ""
-    return f"{'; '.join(map(_describe_side_changes, found.sides))}{free}; connecting would end in {found.alone}"
-
-
-def _describe_side_changes(side: SideSummary) -> str:
-    """Describe how much one side has changed. An alert is read later than it was written, so the amount of a Primary is
-    only a lower bound."""
-    amount = f"{'?' if side.changed is None else side.changed} KiB{side.crash_overcount_note}"
-    if side.role != Role.PRIMARY.value:
-        return f"{side.node} ({side.role}) changed {amount}"
-    return f"{side.node} ({side.role}) {f'changed {amount} so far, and ' if side.changed else ''}can still write"
 
 
 def _drbd_prerequisite_alarms(

@@ -10,6 +10,7 @@ from functools import cached_property
 
 from attrs import Factory, evolve, frozen
 
+from states.diagnosis.take_over_doubts import rehearsal_problems
 from states.health.alarms import cluster_alarms
 from states.health.data_safety import DataSafety, cluster_data_safety
 from states.health.last_tests import LastTests, failed_drill_problems, interrupted_restore_problems, last_tests
@@ -21,8 +22,7 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, RunState
 from states.model.problem import Problem
 from states.planning.repair.plan import RepairPolicies
-from states.subjects.installation.problems import installation_alarms
-from states.subjects.rehearsal.problems import rehearsal_problems
+from states.subjects import exported_by_subjects
 
 
 @frozen(slots=False, eq=False)
@@ -63,7 +63,11 @@ class Assessment:
         return (
             *cluster_alarms(RunState(self.goal, self.facts, self.ledger), self.serving, self.excused, self.ignored),
             *unfit_disk_problems(self.goal, self.facts),
-            *installation_alarms(self.goal, self.facts, self.excused),
+            *(
+                one
+                for find in exported_by_subjects("problems", "alarms")
+                for one in find(self.goal, self.facts, self.excused)
+            ),
             # logins to the peer and to its power switch fail with that network
             *(evolve(one, advice=cut_off or one.advice) for one in rehearsal_problems(self.facts, self.excused)),
             *self.goal.arbiter.alarms(self.facts, self.excused),

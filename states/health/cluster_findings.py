@@ -67,8 +67,7 @@ from states.rules.backing_disk_repair import (
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER_RULE
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.rule_context_and_violation import advise_install_or_repair, advise_repair_on_node
-from states.subjects.drift.problems import drift_problems
-from states.subjects.splitbrain.rules import describe_unreadable_record
+from states.subjects import exported_by_subjects
 
 MIXED_VERSIONS = ProblemKind("mixed-versions", Severity.NOTICE)
 OTHER_MANAGER = ProblemKind("other-manager", Severity.NOTICE)
@@ -80,7 +79,6 @@ UNLISTED_RESOURCES = ProblemKind("unlisted-resources", Severity.NOTICE)
 NEVER_SYNCED = ProblemKind("never-synced", Severity.NOTICE)
 PROGRAMS_MISSING = ProblemKind("programs-missing", Severity.WARNING)
 DISKLESS_PRIMARY = ProblemKind("diskless-primary", Severity.NOTICE)
-RECOVERY_UNREAD = ProblemKind("recovery-unread", Severity.WARNING)
 NO_FENCING = ProblemKind("no-fencing", Severity.CRITICAL)
 ACCEPTED_NO_FENCING = ProblemKind("accepted-no-fencing", Severity.CRITICAL)
 FENCING_BY_HAND = ProblemKind("fencing-by-hand", Severity.NOTICE)
@@ -496,18 +494,6 @@ def _version_fixes_diskless_bug(version: str) -> bool:
     )
 
 
-def _warn_of_unreadable_recovery(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
-    for wanted in goal.resources:
-        unread = describe_unreadable_record(facts, wanted)
-        if unread is not None:
-            yield Problem(
-                RECOVERY_UNREAD,
-                wanted.name,
-                "it is not known whether a recovery was begun, so nothing is discarded",
-                *unread,
-            )
-
-
 def _warn_of_weak_fencing(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
     stack = goal.stack
     if stack is None:
@@ -584,6 +570,12 @@ def exit_code_for_findings(found: tuple[Problem, ...]) -> int:
     return RefusalKind.RULE.value if any(one.severity is not Severity.NOTICE for one in found) else 0
 
 
+def find_differences(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
+    """Where what runs differs from what is wished. The evidence of each problem is a sentence that can stand alone."""
+    for find in exported_by_subjects("problems", "differences"):
+        yield from find(goal, facts)
+
+
 Check = Callable[[Goal, ClusterFacts], Iterable[Problem]]
 CHECKS: tuple[Check, ...] = (
     _warn_of_unreachable_nodes,
@@ -597,10 +589,10 @@ CHECKS: tuple[Check, ...] = (
     _warn_of_lost_disks,
     working_layer_findings,
     full_file_system_alarms,
-    _warn_of_unreadable_recovery,
+    lambda goal, facts: (one for find in exported_by_subjects("problems", "findings") for one in find(goal, facts)),
     _warn_of_weak_fencing,
     _warn_of_unclustered_samba,
-    drift_problems,
+    find_differences,
     _warn_of_diskless_primary,
     _warn_drbd_cannot_start,
     _warn_of_unlisted_resources,

@@ -11,9 +11,8 @@ from states.model.goal import Goal
 from states.model.job import RESTORING_KINDS
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.verify_record import last_verifies
 from states.rules.jobs import unfinished_jobs
-from states.subjects.drill.last import last_drill
-from states.subjects.verify.record import last_verifies
 
 DRILL_FAILED = ProblemKind("drill-failed", Severity.WARNING)
 
@@ -26,6 +25,14 @@ class LastTests:
     drill: DrillRecord | None = None
     verified_at: float | None = None
     successes: tuple[tuple[str, int], ...] = ()
+
+
+def last_drill(facts: ClusterFacts) -> DrillRecord | None:
+    """The newest record of any node. The node that crashed lacks the end of a drill from which it did not return."""
+    records = [
+        node.records.drill for node in facts.nodes if node.records is not None and node.records.drill is not None
+    ]
+    return max(records, key=lambda one: (one.at, tuple(DrillResult).index(one.result)), default=None)
 
 
 def last_tests(goal: Goal, facts: ClusterFacts) -> LastTests:

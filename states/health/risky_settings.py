@@ -7,8 +7,13 @@ from collections.abc import Callable, Iterator, Mapping
 
 from attrs import frozen
 
-from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import advise_decision
+from states.health.problem_kinds import UNGUARDED
+from states.model.facts import ClusterFacts
+from states.model.goal import Goal, WantedResource
+from states.model.problem import Problem, ProblemKind, Severity, SideOf
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_decision
+from states.model.write_guards import nodes_lacking_quorum_or_fencing
+from states.rules.other_cluster_managers import find_resource_manager
 
 RISKY_SETTING = ProblemKind("risky-setting", Severity.NOTICE)
 HANDLER_MISSING = ProblemKind("handler-missing", Severity.WARNING)
@@ -194,3 +199,46 @@ def missing_handler_finding(resource: str, node: str, program: str) -> Problem:
         f"`fence-peer` names {program}, which is no program on {node}",
         advise_decision(f"install it, or change `fence-peer` and `fencing` of {resource} in DRBD's configuration"),
     )
+
+
+def missing_safeguard_problems(facts: ClusterFacts, wanted: WantedResource) -> Iterator[Problem]:
+    """Yield a problem for each node that could go on writing if it were cut off."""
+    for node, words in nodes_lacking_quorum_or_fencing(facts, wanted):
+        seen = facts.node(node).reachable
+        said = (
+            f"{wanted.name} on {node} {'runs' if seen else 'was last seen'} with {words}, so {node} could write while "
+            "it is cut off"
+        )
+        away = Advice(first=ManualTask(ManualTaskKind.MAKE_REACHABLE, f"make {node} reachable", node))
+        yield Problem(
+            UNGUARDED,
+            SideOf(wanted.name, node),
+            "it runs without the quorum or fencing that is wished",
+            said,
+            restore_settings_advice(facts, wanted, node) if seen else away,
+        )
+
+
+def why_takeover_is_disabled(goal: Goal, facts: ClusterFacts) -> str:
+    """Return a sentence that says why DRBD's running settings rule out a take-over, or "" if they do not. The sentence
+    replaces the promise about a lost node."""
+    for wanted in goal.resources:
+        for node, words in nodes_lacking_quorum_or_fencing(facts, wanted):
+            runs = "runs" if facts.node(node).reachable else "may run"
+            return f"Nothing is taken over while {wanted.name} on {node} {runs} with {words}."
+        for side in facts.resource_sides(wanted.name, wanted.nodes) if wanted.on_no_quorum else ():
+            if side.configured and side.in_force is not None and not side.on_no_quorum:
+                return f"Nothing is taken over, because DRBD on {side.node} has no quorum."
+            if side.in_force is not None and wanted.tie_breaker in side.in_force.voteless:
+                return (
+                    f"Nothing is taken over, because DRBD on {side.node} does not count the vote of "
+                    f"{wanted.tie_breaker}."
+                )
+    return ""
+
+
+def restore_settings_advice(facts: ClusterFacts, wanted: WantedResource, node: str) -> Advice:
+    """How the wished settings of a resource come into force on a node."""
+    if find_resource_manager(facts, wanted.name) is not None:
+        return Advice("to load the settings of its file", ("drbdadm", "adjust", wanted.name), node)
+    return Advice("to put the wished settings into force", UP)

@@ -7,8 +7,10 @@ from enum import Enum
 from attrs import evolve, frozen
 
 from states.diagnosis.causes import has_lost_disk
+from states.diagnosis.take_over_doubts import doubt_about_take_over, is_still_checking, why_settings_differ
 from states.health.data_safety import CopiesState, DataSafety, resource_data_safety
 from states.health.problem_kinds import DEGRADED, NODE_OFF
+from states.health.risky_settings import missing_safeguard_problems, why_takeover_is_disabled
 from states.health.service_status import service_statuses
 from states.health.serving_summary import summarize_serving
 from states.health.what_if import Forecaster, describe_forecasts
@@ -23,9 +25,6 @@ from states.planning.repair.plan import RepairPolicies
 from states.planning.waiting_advice import may_fence_back
 from states.rules.found_disk_rules import why_node_cannot_mount
 from states.rules.node_reachability import evidence_node_is_running
-from states.subjects.drift.problems import missing_safeguard_problems, why_takeover_is_disabled
-from states.subjects.installation.problems import why_settings_differ
-from states.subjects.rehearsal.problems import doubt_about_take_over, is_still_checking
 
 
 class TakeOver(Enum):

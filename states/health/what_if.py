@@ -9,6 +9,14 @@ from attrs import Factory, frozen
 
 from states.diagnosis.causes import has_lost_disk
 from states.diagnosis.formatting import join_with_and
+from states.diagnosis.take_over_doubts import (
+    doubt_about_going_on,
+    doubt_about_next_boot,
+    doubt_about_take_over,
+    is_still_checking,
+    why_settings_differ,
+)
+from states.health.last_tests import last_drill
 from states.health.service_status import service_statuses
 from states.health.serving_summary import summarize_serving
 from states.health.unfit_disks import has_failing_disk, unfit_disk_problems
@@ -27,15 +35,6 @@ from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Re
 from states.planning.plan import build_plan
 from states.planning.repair.limits import RepairHistory
 from states.planning.repair.plan import FLAPPING, RepairPolicies, SupervisorDecision, decide_repair
-from states.subjects.drill.last import last_drill
-from states.subjects.installation.leadership import leaders_seen
-from states.subjects.installation.problems import why_settings_differ
-from states.subjects.rehearsal.problems import (
-    doubt_about_going_on,
-    doubt_about_next_boot,
-    doubt_about_take_over,
-    is_still_checking,
-)
 
 STEP_SECONDS, SILENT_ADDRESS_SECONDS = 0.5, 20.0
 """What a step usually takes, and until three rounds of checks have failed."""
@@ -129,7 +128,7 @@ class Forecaster:
         if device := self.goal.arbiter.words.device:
             yield Forecast(f"{device} fails", serving, 0.0, "no node would take over until it is back")
             yield self._arbiter_fails_with(pair[1])
-        if leaders := [one.host for one in leaders_seen(self.facts)]:
+        if leaders := [one.host for one in self.facts.leaders]:
             left = self._is_supervised_without(leaders[0])
             note = "another one leads" if left else "nothing is repaired or taken over any more"
             yield Forecast("the supervisor ends", serving, 0.0, note)
@@ -327,7 +326,7 @@ class Forecaster:
     def _is_supervised_without(self, lost: str) -> bool:
         leads = (self.digest is None and not self.goal.on_nodes) or any(
             (self.digest is None or one.digest in ("", self.digest)) and (not lost or one.host != lost)
-            for one in leaders_seen(self.facts)
+            for one in self.facts.leaders
         )
         return leads or any(
             node.name != lost and node.installation is not None and node.installation.supervisor_runs

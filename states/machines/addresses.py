@@ -13,7 +13,7 @@ from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.state_enums import TransitionTrigger
 from states.model.state_table import OnNodes, Row
-from states.model.step_definition import ALL, NONE, StepKind
+from states.model.step_definition import ALL, NONE, Purpose, StepKind
 from states.model.step_effects import PlannedStep
 
 
@@ -52,6 +52,7 @@ TAKE_ADDRESSES = StepKind(
     history_words=("moved addresses to {node}", "move addresses to {node}"),
     stage="Moving addresses to {node}",
     plain_name="take the addresses",
+    purpose=Purpose.PLACE_ADDRESSES,
 )
 
 

@@ -23,7 +23,7 @@ MACHINES: Tables = {
     **_tables_of_subjects("steps", "MACHINES"),
     **JOBS,
     "request": requests.TABLE,
-    "record": node_record.TABLE,
+    "record": (*node_record.TABLE, *(row for rows in exported_by_subjects("steps", "RECORDS") for row in rows)),
     "layer": layer.TABLE,
     "addresses": addresses.TABLE,
     "node": node.TABLE,

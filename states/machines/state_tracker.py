@@ -15,13 +15,13 @@ from attrs import define, field, frozen
 from transitions import Machine
 
 from states.machines import layer, node, resource
-from states.model.state_enums import Layer, Node, Recovery, Resource, TransitionTrigger
+from states.model.state_enums import Layer, Node, Resource, TransitionTrigger
 from states.model.state_table import Row
-from states.subjects.splitbrain import table as split_brain_recovery
+from states.subjects import exported_by_subjects
 
 TABLES: dict[type[Enum], tuple[Row, ...]] = {
     Resource: resource.TABLE,
-    Recovery: split_brain_recovery.TABLE,
+    **{states: rows for tables in exported_by_subjects("table", "TRACKED") for states, rows in tables.items()},
     Layer: layer.TABLE,
     Node: node.TABLE,
 }

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from states.model.facts import ClusterFacts
+from attrs import frozen
+
+from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers, MetadataFlag, same_generation
 from states.model.goal import Goal, RunLedger, WantedResource
@@ -131,3 +133,29 @@ def ledger_preferring_last_primary(goal: Goal, facts: ClusterFacts, ledger: RunL
     }
     chosen = {name: nodes[0] for name, nodes in last.items() if len(nodes) == 1}
     return evolve(ledger, chosen=tuple({**chosen, **dict(ledger.chosen)}.items()))
+
+
+@frozen
+class Ticket:
+    """`words`: see `ticket_words`, joined by spaces."""
+
+    words: str
+
+
+def ticket_words(side: ResourceOnNode) -> tuple[str, ...]:
+    """What a ticket of this side has to say, one word for each volume."""
+    return tuple(
+        f"{one.volume.number}={one.identifiers.text_without_primary_bit if one.identifiers else 'unread'}"
+        for one in side.each
+    )
+
+
+def has_ticket(node: NodeFacts, resource: str) -> bool:
+    """The node has a ticket for the data that is on its disk now."""
+    side, words = node.side(resource), dict(node.tickets).get(resource, "").split()
+    return all(one.disk is DiskState.UP_TO_DATE for one in side.each) and set(ticket_words(side)) <= set(words)
+
+
+def may_take_over_by_ticket(node: NodeFacts, wanted: WantedResource) -> bool:
+    """The node's ticket proves that the other node has not written alone."""
+    return has_ticket(node, wanted.name) and not wanted.arbiter.why_ticket_is_void(node)

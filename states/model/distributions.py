@@ -168,3 +168,12 @@ def parse_os_release(os_release: str) -> Distribution | None:
 def program_providing_unit(unit: str) -> str:
     """The program whose package has a unit; "" if it is not known."""
     return next((program for kind, program in PROGRAM_OF_UNIT.items() if unit in all_unit_names(kind)), "")
+
+
+UNIT_KINDS = ("service", "socket", "target", "timer", "mount", "path", "slice", "scope", "swap", "automount")
+"""What the name of a unit may end with; without such an end it is a service."""
+
+
+def full_systemd_unit_name(unit: str) -> str:
+    """Return a unit's name with its suffix. A name without a suffix gets `.service`."""
+    return unit if unit.rpartition(".")[2] in UNIT_KINDS else f"{unit}.service"

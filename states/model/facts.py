@@ -16,6 +16,7 @@ from states.model.by_name import PairsByName, TupleByName
 from states.model.consent import RecoveryRecord
 from states.model.fast_evolve import evolve
 from states.model.fullness import Fullness
+from states.model.installation import Installation
 from states.model.job import JobRecord
 from states.model.layer_names import layer_id
 from states.model.mount_point import MountPointFiles
@@ -31,8 +32,7 @@ from states.model.state_enums import (
     Node,
 )
 from states.model.supervisor_status import SupervisorIdentity
-from states.subjects.installation.facts import Installation
-from states.subjects.witness.facts import NO_WITNESS, WitnessOnNode
+from states.model.witness import NO_WITNESS, WitnessOnNode
 
 
 class DrbdGeneration(Enum):
@@ -335,6 +335,11 @@ class ClusterFacts:
     def describe_absence(self, name: str) -> str:
         """Return the words that follow the name of any node that could not be looked at."""
         return self.describe_off() if name in self.nodes_known_off else self.describe_silence(name)
+
+    @property
+    def leaders(self) -> frozenset[SupervisorIdentity]:
+        """The supervisors that have the lock of a node that answers."""
+        return frozenset(node.watcher for node in self.nodes if node.reachable and node.watcher is not None)
 
     def describe_off(self, words: str = "is off") -> str:
         """Return the words that follow the name of a node of `nodes_known_off`. With a witness, that node cannot write,

@@ -61,6 +61,8 @@ class ProblemKind:
     """The history leaves it out, because it records who is served and which nodes are lost."""
     comes_first: bool = False
     """Its advice is the next step, whatever the plan says."""
+    outlasts_up: bool = False
+    """`up` leaves it as it is, so `status` shows its own advice."""
     only_leader_knows: bool = False
     """No look shows it, so the leading supervisor notes it on the nodes for the other outputs."""
     is_private: bool = False

@@ -98,3 +98,11 @@ class RecordsOnNode:
     drill: DrillRecord | None = None
     verifies: tuple[tuple[str, str], ...] = ()  # a resource, and the text of its record
     successes: tuple[tuple[str, int], ...] = ()  # a routine job, such as "backup", and when it last succeeded
+
+
+@frozen
+class Retirement:
+    """`stops`: the parts of a service to stop, in this order. `record`: what the node has on record afterwards."""
+
+    stops: ServiceRecord
+    record: ServiceRecord

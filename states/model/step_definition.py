@@ -47,6 +47,20 @@ class WorksOn(Enum):
     DISK = auto()  # the one below DRBD, or that of its metadata
 
 
+class Purpose(Enum):
+    """What a plan is for if it has a step of such a kind. Of several, the first one here is named."""
+
+    UPGRADE = "take {nodes} to DRBD 9"
+    RETIRE = "stop what cluster.toml no longer names"
+    COMPARE = "compare the disks, and to copy all data again if they differ"
+    GROW = "grow to the size in cluster.toml"
+    ADJUST = "put the wished settings into force"
+    RECORD_SERVICE = "record on the nodes what each service is made of"
+    PLACE_ADDRESSES = "put the addresses where `orchestrate move` has left them"
+    RUN_SUPERVISORS = "give the nodes' supervisors this cluster.toml and this release of orchestrate"
+    END_SUPERVISORS = "remove the supervisors from the nodes"
+
+
 @frozen(eq=False, repr=False)
 class StepKind:
     """What is true of every step of one kind. Its call on the node is a `StepCall` in `orchestrator/`."""
@@ -71,11 +85,18 @@ class StepKind:
     hands_over: bool = False  # it moves the Primary role, and is sent together with the layers of a service
     excludes_peer: bool = False  # `Step.victim` cannot write afterwards, so that this node may take over
     of_recovery: bool = False  # the consent to a recovery covers it, on whichever connection
+    saves: bool = False  # this machine carries it out, and saves the changes of a split brain's victim
+    discards: bool = False  # it gives up a node's changes, so the journal keeps it for ever
+    may_lose_nothing: bool = False  # a supervisor may take it although it is destructive, if that is proven
+    keeps_data: bool = False  # it gives metadata to a disk that has data
+    pauses_manager: bool = False
+    before_layer: str = ""  # that layer of its resource starts after it
     leaves_drbd_alone: bool = False  # so it may run although another program manages the resource
     manager_only: bool = False  # no recovery needs it, so it stays with another manager even while that is paused
     only_records: bool = False  # it repairs nothing, and does not count against a supervisor's limit of repairs
     installs: bool = False  # it is about `orchestrate` itself on a node, and about no resource
     works_on: WorksOn | None = None  # its time limit begins again as long as that device works
+    purpose: Purpose | None = None
     plain_name: str = ""  # for people, if `value` has a word of our own
     stage: str | None = None  # what a file server's owner sees in its place, if it is a usual step; "" for nothing
 

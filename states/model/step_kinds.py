@@ -14,6 +14,7 @@ from states.model.step_definition import (
     NONE,
     ONE,
     RESOURCE,
+    Purpose,
     StepKind,
 )
 
@@ -23,6 +24,13 @@ class SampledArea:
     """How far both disks hold the same data. That ends before DRBD's metadata."""
 
     kib: int
+
+
+@frozen
+class NamedDisk:
+    """A backing disk as cluster.toml names it."""
+
+    path: str
 
 
 @frozen
@@ -211,7 +219,13 @@ class Action:
         "take-samples", 120, ONE, RESOURCE, takes=SampledArea, pair_effect=effects.after_taking_samples
     )
     COMPARE_SAMPLES = StepKind(
-        "compare-samples", 120, ONE, RESOURCE, takes=Samples, pair_effect=effects.after_comparing_samples
+        "compare-samples",
+        120,
+        ONE,
+        RESOURCE,
+        takes=Samples,
+        pair_effect=effects.after_comparing_samples,
+        purpose=Purpose.COMPARE,
     )
     OUTDATE = StepKind("outdate", 30, only_records=True, pair_effect=effects.after_outdate)
     NOTE_ALONE = StepKind(

@@ -22,7 +22,7 @@ from states.model.goal import (
 )
 from states.model.layer_names import layer_id
 from states.model.running_config import SERVICE_PART_KINDS
-from states.model.state_enums import Direction
+from states.model.state_enums import Direction, Recovery
 from states.model.step_kinds import Action
 from states.planning.address_move import decide_address_move, steps_to_keep_move
 from states.planning.drbd_prerequisites import prerequisite_start_steps
@@ -36,7 +36,7 @@ from states.planning.one_destructive_step import (
 from states.planning.pair import decide_sides, steps_not_in_flight
 from states.planning.service_move import stop_layers_above_resource
 from states.planning.step_safety_gate import admit_steps
-from states.planning.three_copies import decide_across_node_pairs
+from states.planning.three_copies import decide_across_node_pairs, narrow_run_to_node_pair
 from states.rules.config_safety_rules import refuse_unsupported_definition
 from states.rules.node_reachability import refuse_non_root_user, refuse_unreachable_node, refuse_wrong_machine
 from states.rules.other_cluster_managers import find_resource_manager, refuse_foreign_managed_resource
@@ -46,12 +46,18 @@ from states.subjects.drift.plan import (
     record_missing_safeguard_steps,
 )
 from states.subjects.drift.problems import standing_problems
-from states.subjects.drift.service_leftovers import service_record_steps
-from states.subjects.fencing.take_over import take_over_by_quorum, take_over_from_leaving_node, take_over_from_lost_node
+from states.subjects.drift.service_leftovers import service_record_steps, with_leftovers_stopped_first
+from states.subjects.fencing.take_over import (
+    take_over_by_quorum,
+    take_over_from_leaving_node,
+    take_over_from_lost_node,
+    take_over_from_stuck_node,
+)
 from states.subjects.growth.plan import add_growth_steps
 from states.subjects.installation.plan import decide_installation
 from states.subjects.quorum.plan import add_tie_breaker_steps
 from states.subjects.splitbrain.plan import decide_recovery_step
+from states.subjects.splitbrain.table import current_recovery_stage, recovery_case_for, victims_to_keep_stopped
 from states.subjects.upgrade.plan import conversion_steps, decide_module_and_files, renewal_steps
 
 
@@ -67,9 +73,8 @@ def decide(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Decision:
     )
     if first is not None:
         return first
-    answer = merge_with_stack(
-        run, [_decide_resource(run, one) for one in goal.resources if one.name not in goal.left_alone]
-    )
+    answers = [_decide_resource(run, one) for one in goal.resources if one.name not in goal.left_alone]
+    answer = with_leftovers_stopped_first(run, answers, merge_with_stack(run, answers, victims_to_keep_stopped))
     served = isinstance(answer, GoalReached) or is_only_resync_left(run, answer)
     return (
         (_if_any(service_record_steps(run)) if served or _person_starts_service(goal, answer) else None)
@@ -82,11 +87,21 @@ def decide(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Decision:
 def _decide_resource(run: RunState, wanted: WantedResource) -> Decision:
     # for a command, the engine asks for the records before it ends
     answer = (record_steps_for_resource(run, wanted) if run.goal.unasked else None) or (
-        decide_across_node_pairs(run, wanted, _decide_nodes) if wanted.node_pair_links else _decide_nodes(run, wanted)
+        _decide_links(run, wanted) if wanted.node_pair_links else _decide_nodes(run, wanted)
     )
     for amend in (add_growth_steps, take_over_by_quorum, add_tie_breaker_steps, add_settings_adjustments):
         answer = amend(run, wanted, answer)
     return answer
+
+
+def _decide_links(run: RunState, wanted: WantedResource) -> Decision:
+    """For three copies. A recovery has its link to itself, until both nodes have the same data."""
+    case = recovery_case_for(run, wanted)
+    if case is not None and current_recovery_stage(case) is not Recovery.RESTORED:
+        return _decide_nodes(*narrow_run_to_node_pair(run, case.pair.wanted, ""))
+    if case is not None:
+        run = evolve(run, goal=evolve(run.goal, consents=()))
+    return decide_across_node_pairs(run, wanted, _decide_nodes)
 
 
 def _decide_nodes(run: RunState, wanted: WantedResource) -> Decision:
@@ -112,7 +127,7 @@ def _decide_drbd(run: RunState, wanted: WantedResource) -> Decision:
     nodes = goal.participating_nodes(wanted.nodes, run.facts) if starts else ()
     moves = prerequisite_start_steps(run, wanted, nodes, wanted.layers)
     return (
-        stop_layers_above_resource(run, wanted)
+        stop_layers_above_resource(run, wanted, take_over_from_stuck_node)
         or decide_resync_of_grown_area(run, wanted)
         or _upgrade_or_refuse_moves(run, wanted, moves)
         or decide_recovery_step(run, wanted, steps_not_in_flight(moves, run.ledger))

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from itertools import groupby
 
 from states.handshake import HandshakeVerdict
+from states.machines.all_tables import MACHINES
 from states.machines.resource import TABLE, worst_pair
 from states.machines.resource_pair import Pair, only_activity_log_is_dirty
 from states.model.facts import ClusterFacts
@@ -18,8 +19,6 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, ReplicationState, Resource, TransitionTrigger
 from states.model.step_effects import PlannedStep, as_up_to_date, expected_net_settings, with_layers
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair, merge_node_pair_facts_back
-from states.subjects.quorum import table as tie_breaker
-from states.subjects.quorum.plan import side_with_links_connected
 
 RESYNC_VERDICTS = frozenset(
     {HandshakeVerdict.BITMAP_SYNC, HandshakeVerdict.FULL_SYNC, HandshakeVerdict.REVERTED, HandshakeVerdict.SPLIT_AUTO}
@@ -136,7 +135,7 @@ def facts_after_event(facts: ClusterFacts, waiting: Waiting, wanted: WantedResou
         return _after_running_steps_end(facts, waiting.nodes)
     if wanted is None:
         return with_layers(facts, waiting.nodes, [waiting.layer], Layer.DOWN if event == "stopped" else Layer.UP)
-    if event == tie_breaker.FOUND.event:
+    if any(row.event == event for row in MACHINES["tie-breaker"]):
         for node in [facts.node(name) for name in waiting.nodes]:
             facts = facts.with_node(
                 node.with_side(wanted.name, map_volumes(node.side(wanted.name), side_with_links_connected))
@@ -200,3 +199,10 @@ def _after_running_steps_end(facts: ClusterFacts, nodes: tuple[str, ...]) -> Clu
         node = facts.node(name)
         facts = facts.with_node(evolve(node, claims=tuple(evolve(claim, running=False) for claim in node.claims)))
     return facts
+
+
+def side_with_links_connected(side: ResourceOnNode) -> ResourceOnNode:
+    """The side once it is connected to the others."""
+    for one in side.connections:
+        side = side.changed_towards(one.peer, connection=ConnectionState.CONNECTED) if one.peer else side
+    return side

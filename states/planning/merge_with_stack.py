@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
+
 from states.model.fast_evolve import evolve
 from states.model.goal import (
     Decision,
@@ -23,32 +25,14 @@ from states.planning.one_destructive_step import (
 )
 from states.planning.service_move import restart_layers_without_peer
 from states.planning.stack_layers import decide_stack
-from states.subjects.drift.service_leftovers import refuse_start_from_stale_config, stop_unconfigured_parts
-from states.subjects.splitbrain.table import victims_to_keep_stopped
+
+Victims = Callable[[RunState], Mapping[str, bool]]
+"""Finds the nodes whose stack has to stand still, each with whether it is to be stopped now."""
 
 
-def merge_with_stack(run: RunState, answers: list[Decision]) -> Decision:
+def merge_with_stack(run: RunState, answers: list[Decision], find_victims: Victims) -> Decision:
     """Steps of several resources are merged, and a refusal of one is reported when no other can move. The stack goes on
     beside them, but nothing of it is prepared on the way to a refusal."""
-    decision = _merge_answers(run, answers)
-    # a command that is refused for a lost node must leave the take-over what it needs
-    misses_node = any(isinstance(one, Refused) and one.kind is RefusalKind.UNREACHABLE for one in answers)
-    if not any(map(_is_permanent_refusal, (*answers, decision))) and (run.goal.unasked or not misses_node):
-        decision = stop_unconfigured_parts(run) or decision
-    return refuse_start_from_stale_config(run, ready_steps_of((decision,))) or decision
-
-
-def _is_permanent_refusal(answer: Decision) -> bool:
-    """A refusal that stays when the leftovers are gone. The old address is kept, for example, if the new one cannot be
-    added."""
-    return (
-        isinstance(answer, Refused)
-        and answer.rule != "stop-from-top"
-        and (answer.kind is RefusalKind.RULE or answer.rule == "layer-failed")
-    )
-
-
-def _merge_answers(run: RunState, answers: list[Decision]) -> Decision:
     goal, facts, ledger = run.goal, run.facts, run.ledger
     if goal.stack is not None:
         notes = tuple(step for step in ready_steps_of(answers) if step.kind is Action.NOTE_USE)
@@ -60,7 +44,7 @@ def _merge_answers(run: RunState, answers: list[Decision]) -> Decision:
         )
         if refused is not None and not ledger.in_flight:
             return (restart_layers_without_peer(run) if refused.kind is RefusalKind.UNREACHABLE else None) or refused
-        above = _decide_stack_or_stop_victims(run)
+        above = _decide_stack_or_stop_victims(run, find_victims(run))
         if isinstance(above, Refused) and above.kind is RefusalKind.RULE and not ledger.in_flight:
             return above
         answers = [*answers, above]
@@ -99,9 +83,8 @@ def _without_early_cluster_files(run: RunState, steps: tuple[Step, ...]) -> tupl
     return tuple(step for step in steps if not (step.layer == "files" and step.node in booting))
 
 
-def _decide_stack_or_stop_victims(run: RunState) -> Decision:
+def _decide_stack_or_stop_victims(run: RunState, victims: Mapping[str, bool]) -> Decision:
     """The stack's own steps. While a split brain's victim stands still, nothing else of it moves."""
-    victims = victims_to_keep_stopped(run)
     if not victims:
         return decide_stack(run)
     answers = [decide_stack(run.for_stopping_victim(victim)) for victim, stops in sorted(victims.items()) if stops]

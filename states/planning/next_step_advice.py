@@ -6,6 +6,7 @@ from attrs import evolve
 
 from states.diagnosis import Cause, Diagnosis, diagnose
 from states.diagnosis.formatting import describe_awaited_event
+from states.diagnosis.take_over_doubts import rehearsal_problems
 from states.machines.addresses import recorded_move
 from states.machines.resource import worst_pair
 from states.model.clients_network import advice_for_cut_off_node, advise_move_back
@@ -31,8 +32,7 @@ from states.rules.config_safety_rules import is_only_watched
 from states.rules.found_disk_rules import why_node_cannot_mount
 from states.rules.jobs import seen_job
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
-from states.subjects.rehearsal.problems import rehearsal_problems
-from states.subjects.upgrade.plan import next_node_to_upgrade
+from states.subjects import exported_by_subjects
 
 CAUSES_THAT_BLOCK_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
 """`up` would wait for an event that these causes keep from coming."""
@@ -99,14 +99,8 @@ def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
         return reword_advice_for_status(found.refused.advice)
     if troubles:
         return reword_advice_for_status(troubles[0].advice)
-    return _advice_if_upgrade_is_due(goal, facts) or _advice_if_no_primary_wanted(goal, facts)
-
-
-def _advice_if_upgrade_is_due(goal: Goal, facts: ClusterFacts) -> Advice | None:
-    node = next_node_to_upgrade(goal, facts)
-    if isinstance(node, Refused):
-        return node.advice
-    return Advice("to take one node after the other to DRBD 9", UP) if node else None
+    due = (advise(goal, facts) for advise in exported_by_subjects("plan", "advice_when_all_is_up"))
+    return next(filter(None, due), None) or _advice_if_no_primary_wanted(goal, facts)
 
 
 def _diagnose_unhealthy_node_pairs(goal: Goal, facts: ClusterFacts) -> list[Diagnosis]:

@@ -6,14 +6,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import permutations
 
-from states.machines.node_record import NodeRecord, steps_to_record
+from states.machines.node_record import NodeRecord
 from states.model.copy_age import (
+    Ticket,
     has_served_alone,
+    has_ticket,
     is_older_generation,
     is_outdated_or_inconsistent,
     is_resync_source,
     last_shared_generation,
+    ticket_words,
 )
+from states.model.fencing_arbiter import FencingArbiter
 from states.model.generation_identifiers import SERVED_ALONE, same_generation
 from states.model.goal import ReadySteps, RunState, Step, WantedResource
 from states.model.per_volume_facts import facts_per_volume, volume_numbers
@@ -21,11 +25,8 @@ from states.model.quorum import has_quorum_and_peer_io_fails, is_primary_without
 from states.model.resource_on_node import ResourceOnNode
 from states.model.resync_estimate import estimate_resync
 from states.model.state_enums import DiskState, Role
-from states.planning.step_safety_gate import admit_optional_steps
+from states.planning.step_safety_gate import admit_optional_steps, steps_to_record
 from states.rules.backing_disk_repair import choose_disk_record_row
-from states.subjects.fencing.fencing_arbiter import FencingArbiter
-from states.subjects.fencing.steps import Ticket
-from states.subjects.fencing.tickets import has_ticket, ticket_words
 
 RECORDED_RESYNC_KIB = 256 * 1024
 """The record of a smaller resync would only hold up the tickets, unless DRBD says that the resync is slow."""

@@ -13,8 +13,9 @@ from attrs import define, evolve, field, frozen
 from states.diagnosis.formatting import describe_awaited_event
 from states.diagnosis.stuck_refusals import refusal_for_wait_timeout
 from states.machines import resource as resources
-from states.machines.all_tables import MACHINES
+from states.machines.all_tables import MACHINES, STEP_KINDS
 from states.machines.resource import worst_pair
+from states.machines.state_tracker import TABLES
 from states.model.copy_age import ledger_preferring_last_primary
 from states.model.disk_activation import DISK_ACTIVATED
 from states.model.facts import ClusterFacts, DrbdGeneration
@@ -32,15 +33,12 @@ from states.model.goal import (
 )
 from states.model.profiles import layer_spec_by_name
 from states.model.remedy import advise_decision
+from states.model.state_enums import Recovery
 from states.model.state_table import OnNodes
 from states.model.step_kinds import Action
 from states.planning.decide import decide
 from states.planning.expected_effects import facts_after_event, facts_after_steps
 from states.planning.stack_layers import is_layer_needed_by_primary
-from states.subjects.splitbrain import table as split_brain_recovery
-from states.subjects.splitbrain.steps import SAVE
-from states.subjects.upgrade import steps as upgrade
-from states.subjects.upgrade.steps import UNLOAD_MODULE
 
 PLANNED_ARCHIVE = "the-archive"
 """Stands for the place of an archive that is yet to be made."""
@@ -222,7 +220,7 @@ def _refusal_instead_of_waiting(waiting: Waiting, facts: ClusterFacts, wanted: W
 def ledger_after_steps(ledger: RunLedger, steps: tuple[Step, ...]) -> RunLedger:
     """What a run is expected to remember of these steps."""
     chosen = {step.resource: step.node for step in steps if step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)}
-    archives = {step.resource: PLANNED_ARCHIVE for step in steps if step.kind is SAVE}
+    archives = {step.resource: PLANNED_ARCHIVE for step in steps if step.kind.saves}
     connects = {step.resource for step in steps if step.kind is Action.CONNECT}
     return evolve(
         ledger,
@@ -285,10 +283,12 @@ def _stack_step_dependencies(step: Step, draft: PlanBuilder, goal: Goal) -> tupl
 def resource_step_dependencies(step: Step, draft: PlanBuilder, wanted: WantedResource) -> tuple[str, ...]:
     """Keys of the earlier items this step waits for: its layers, and what came last on its own node or on both."""
     if step.kind is Action.START_LAYER:
-        unloaded = [Step(UNLOAD_MODULE, step.node, step.resource).key] if step.layer == "module" else []
-        before = (*_layer_start_keys(step, layer_spec_by_name(step.layer).needs), *unloaded)
+        earlier = (
+            Step(one, step.node, step.resource).key for one in STEP_KINDS.values() if one.before_layer == step.layer
+        )
+        before = (*_layer_start_keys(step, layer_spec_by_name(step.layer).needs), *earlier)
         return tuple(key for key in before if key in draft)
-    rows = (*resources.TABLE, *split_brain_recovery.TABLE, *upgrade.TABLE)
+    rows = (*resources.TABLE, *TABLES[Recovery], *MACHINES["upgrade"])
     row = next((row for row in rows if row.event == step.event), None)
     if row is None:  # one after the other; each node connects to the tie-breaker by itself
         return draft.latest_item_keys(

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from states.diagnosis.formatting import join_with_and
-from states.machines.addresses import TAKE_ADDRESSES
 from states.machines.backing_disk import BackingDisk
 from states.machines.layer_state import effective_layer_fact, stack_with_services_placed
 from states.machines.resource import HEALTHY, classify_pair, target_state_for_goal, worst_pair
@@ -13,27 +12,11 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, Step
 from states.model.layer_names import layer_id, plain_name
 from states.model.state_enums import Layer
+from states.model.step_definition import Purpose
 from states.model.step_kinds import Action
 from states.planning.plan import Plan
-from states.subjects.drift.steps import ADJUST, RECORD_SERVICE, RETIRE
-from states.subjects.growth.steps import ADD_METADATA, ENLARGE_DISK, EXTEND_VOLUME, GROW_FILE_SYSTEM, GROW_GROUP, RESIZE
-from states.subjects.installation.steps import END_SUPERVISOR, RUN_SUPERVISOR
-from states.subjects.upgrade.steps import CONVERT_METADATA
 
 PROMOTES = frozenset({Action.PROMOTE, Action.PROMOTE_ALONE})
-PURPOSE_BY_STEP_KIND = {
-    RETIRE: "stop what cluster.toml no longer names",
-    Action.COMPARE_SAMPLES: "compare the disks, and to copy all data again if they differ",
-    **dict.fromkeys(
-        (ENLARGE_DISK, RESIZE, GROW_GROUP, EXTEND_VOLUME, GROW_FILE_SYSTEM),
-        "grow to the size in cluster.toml",
-    ),
-    ADJUST: "put the wished settings into force",
-    RECORD_SERVICE: "record on the nodes what each service is made of",
-    TAKE_ADDRESSES: "put the addresses where `orchestrate move` has left them",
-    RUN_SUPERVISOR: "give the nodes' supervisors this cluster.toml and this release of orchestrate",
-    END_SUPERVISOR: "remove the supervisors from the nodes",
-}
 MAX_NAMES_SHOWN = 3
 """Names in one list. More are counted."""
 
@@ -47,7 +30,7 @@ def describe_plan_purpose(found: Plan) -> str:
 
 def _describe_copy_to_new_disk(steps: list[Step]) -> str:
     """Describe the copy of another node's data to a blank or spoilt disk; "" if the steps make no such copy."""
-    kept = {step.resource for step in steps if step.kind is ADD_METADATA}
+    kept = {step.resource for step in steps if step.kind.keeps_data}
     new_pairs = {step.resource for step in steps if step.kind in (Action.FORCE_PRIMARY, Action.CLEAR_BITMAP)} - kept
     blank = [step for step in steps if step.kind is Action.CREATE_METADATA and step.resource not in new_pairs]
     if anew := [step for step in steps if step.row is not None and step.row.source is BackingDisk.DIFFERS]:
@@ -60,7 +43,7 @@ def _describe_copy_to_new_disk(steps: list[Step]) -> str:
 
 def _describe_main_outcome(steps: list[Step]) -> str:
     promoted = [step for step in steps if step.kind in PROMOTES]
-    converted = [step for step in steps if step.kind is CONVERT_METADATA]
+    converted = [step for step in steps if step.kind.purpose is Purpose.UPGRADE]
     started = [step for step in steps if step.kind is Action.START_LAYER and not step.resource]
     connected = [step for step in steps if step.kind is Action.CONNECT]
     if promoted:
@@ -79,14 +62,14 @@ def _describe_main_outcome(steps: list[Step]) -> str:
             roles = f"{_join_names_abbreviated(promoted)} Primary"  # the other node may connect first, and serve
         return f"make {roles}{', and to start what uses it' if started else ''}"
     if converted:
-        return f"take {_join_names_abbreviated(converted, lambda step: step.node)} to DRBD 9"
+        return Purpose.UPGRADE.value.format(nodes=_join_names_abbreviated(converted, lambda step: step.node))
     if copy := _describe_copy_to_new_disk(steps):
         return copy
     if connected:
         return f"connect {_join_names_abbreviated(connected)}"
-    kind = next((do for do in PURPOSE_BY_STEP_KIND if any(step.kind is do for step in steps)), None)
-    if kind is not None and (kind is RETIRE or not started):
-        return PURPOSE_BY_STEP_KIND[kind]
+    purpose = next((one for one in Purpose if any(step.kind.purpose is one for step in steps)), None)
+    if purpose is not None and (purpose is Purpose.RETIRE or not started):
+        return purpose.value
     if len({step.layer for step in started}) > 1:
         return f"start what is not running on {_join_names_abbreviated(started, lambda step: step.node)}"
     if steps[-1].kind is Action.NOTE_USE:

@@ -6,6 +6,8 @@ service over.
 
 from __future__ import annotations
 
+from typing import Protocol
+
 from attrs import evolve
 
 from states.machines.layer_state import (
@@ -32,13 +34,20 @@ from states.planning.move_target import refuse_unfit_move_target
 from states.planning.stack_layers import decide_stack, stop_layers_on_node
 from states.planning.start_without_peer import refuse_stop_of_last_good_copy
 from states.planning.step_safety_gate import failed_step_refusal
-from states.subjects.fencing.take_over import take_over_from_stuck_node
 
 
-def stop_layers_above_resource(run: RunState, wanted: WantedResource) -> Decision | None:
+class TakeOver(Protocol):
+    """Decides how `to` takes a service over from a node that does not let go of it; None if it cannot."""
+
+    def __call__(
+        self, run: RunState, wanted: WantedResource, node: str, to: str, /, *, outvoted: bool
+    ) -> Decision | None: ...
+
+
+def stop_layers_above_resource(run: RunState, wanted: WantedResource, take_over: TakeOver) -> Decision | None:
     """What has to stop above a resource before anything else is done to it; None if nothing has to."""
     if run.goal.direction is Direction.UP:
-        return _stop_service_on_other_nodes(run, wanted)
+        return _stop_service_on_other_nodes(run, wanted, take_over)
     if standing_on := describe_layer_using_resource(run.goal, run.facts, wanted):
         return refuse_stop_of_last_good_copy(run, wanted) or Waiting(
             "stack_stops", standing_on, None, wanted.name, wanted.nodes
@@ -58,7 +67,7 @@ def restart_layers_without_peer(run: RunState) -> Decision | None:
     return answer if isinstance(answer, ReadySteps) else None
 
 
-def _stop_service_on_other_nodes(run: RunState, wanted: WantedResource) -> Decision | None:
+def _stop_service_on_other_nodes(run: RunState, wanted: WantedResource, take_over: TakeOver) -> Decision | None:
     """Stop what runs of a resource's service where it is not to run; None if nothing does."""
     goal, facts = run.goal, run.facts
     if not (own := moving_layers(goal, wanted)):
@@ -75,7 +84,7 @@ def _stop_service_on_other_nodes(run: RunState, wanted: WantedResource) -> Decis
             continue  # two that served without each other are split: people decide what stays
         held = _refuse_if_stop_failed(run, wanted, node, running)
         if held is not None or (outvoted and any(leaves(one.name, node) for one in running)):
-            around = take_over_from_stuck_node(run, wanted, node, to, outvoted=outvoted)
+            around = take_over(run, wanted, node, to, outvoted=outvoted)
             if around is not None or held is not None:
                 return around or held
         if not running or any(leaves(one.name, node) for one in running):
@@ -88,7 +97,7 @@ def _stop_service_on_other_nodes(run: RunState, wanted: WantedResource) -> Decis
             return ReadySteps(tuple(evolve(step, because=f"{to} is to serve", forced=forced) for step in answer.steps))
         # clients do not wait for a node that cannot write
         hangs = outvoted and not run.ledger.in_flight and not isinstance(answer, FreshFactsNeeded)
-        return (take_over_from_stuck_node(run, wanted, node, to, outvoted=outvoted) if hangs else None) or answer
+        return (take_over(run, wanted, node, to, outvoted=outvoted) if hangs else None) or answer
     return None
 
 

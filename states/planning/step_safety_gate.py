@@ -8,6 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from states.diagnosis.failed_step import StepFailed, task_after_failure
+from states.machines.all_tables import MACHINES
+from states.machines.node_record import NodeRecord
 from states.model.goal import (
     ReadySteps,
     RefusalKind,
@@ -22,13 +25,12 @@ from states.model.layer_names import describe_layer
 from states.model.remedy import task_then_retry_advice
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer
-from states.model.state_table import OnNodes, Row
+from states.model.state_table import OnNodes, Row, choose_row
 from states.model.step_definition import ActsOn, WaitsFor
 from states.model.step_kinds import Action
 from states.rules.invariants import RULES, find_step_violation
 from states.rules.rule_context_and_violation import RuleContext, advise_install_or_repair, advise_repair_on_node
 from states.rules.stack_layers import find_layer_step_violation
-from states.subjects.symptoms.failed_step import StepFailed, task_after_failure
 
 ExplainFailure = Callable[[RunState, Step, str], Refused]
 """Makes the refusal for a step that has failed, from what the node said."""
@@ -137,3 +139,9 @@ def _refuse_if_layer_missing(run: RunState, wanted: WantedResource | None, step:
                 what = f"{step.kind.words} {wanted.name}"
                 return Refused("layer-needs-lower", what, seen, advise_repair_on_node(node), RefusalKind.FAILED)
     return None
+
+
+def steps_to_record(state: NodeRecord, node: str, resource: str, **details: Any) -> tuple[Step, ...]:
+    """The step that the table has for what this node does not know yet."""
+    row = choose_row(MACHINES["record"], state)
+    return () if row is None else (Step.from_row(row, node, resource, **details),)

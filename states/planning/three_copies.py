@@ -28,13 +28,12 @@ from states.model.goal import (
     wait_for_answers,
 )
 from states.model.quorum import is_primary_without_quorum
-from states.model.state_enums import Direction, DiskState, Recovery, ReplicationState, Role
+from states.model.state_enums import Direction, DiskState, ReplicationState, Role
 from states.model.step_kinds import Action
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.planning.merge_decisions import merge_part_decisions, ready_steps_of
 from states.planning.step_safety_gate import refuse_if_rule_violated
 from states.rules.invariants import START_NEWER_NODE_ADVICE
-from states.subjects.splitbrain.table import current_recovery_stage, recovery_case_for
 
 Ask = Callable[[RunState, WantedResource], Decision]
 """Decides about a link as if it were the whole resource."""
@@ -43,25 +42,19 @@ _NOTHING = Step(Action.VERIFY, "", "")
 
 
 def decide_across_node_pairs(run: RunState, wanted: WantedResource, ask: Ask) -> Decision:
-    """What one link is refused, no other is prepared for. A recovery has its link to itself, until both nodes have the
-    same data."""
-    case = recovery_case_for(run, wanted)
-    if case is not None and current_recovery_stage(case) is not Recovery.RESTORED:
-        return ask(*_narrow_run_to_node_pair(run, case.pair.wanted, ""))
-    if case is not None:
-        run = evolve(run, goal=evolve(run.goal, consents=()))
+    """What one link is refused, no other is prepared for."""
     dark = [name for name in wanted.nodes if not run.facts.node(name).reachable]
     dark = dark or [name for name in wanted.nodes if lacks_backing_device(run.facts.node(name).side(wanted.name))]
     if len(dark) == 1 and run.goal.direction is Direction.UP and wanted.on_no_quorum:
         return _decide_without_lost_node(run, wanted, dark[0], ask)
     first = current_or_next_primary(run, wanted)
     short = _pair_to_connect_first(run, wanted)
-    answer = ask(*_narrow_run_to_node_pair(run, short, "")) if short is not None else None
+    answer = ask(*narrow_run_to_node_pair(run, short, "")) if short is not None else None
     if answer is not None and not isinstance(answer, GoalReached | Refused):
         return answer
     answers: Answers = []
     for link in sorted(wanted.node_pair_links, key=lambda one: first not in one.nodes):
-        part, one = _narrow_run_to_node_pair(run, link, first)
+        part, one = narrow_run_to_node_pair(run, link, first)
         busy = any(not isinstance(answer, GoalReached) for _, answer in answers)
         if (
             busy
@@ -133,7 +126,7 @@ def current_or_next_primary(run: RunState, wanted: WantedResource) -> str:
     return next(iter((*primaries, *heard, *filter(None, (wanted.to, chosen)), *idle, *wanted.nodes)))
 
 
-def _narrow_run_to_node_pair(run: RunState, link: WantedResource, first: str) -> tuple[RunState, WantedResource]:
+def narrow_run_to_node_pair(run: RunState, link: WantedResource, first: str) -> tuple[RunState, WantedResource]:
     """The run as this link sees it."""
     link = _node_pair_with_primary_first(link, first)
     return evolve(
@@ -202,7 +195,7 @@ def _decide_without_lost_node(run: RunState, wanted: WantedResource, dark: str, 
     alone."""
     first = current_or_next_primary(run, wanted)
     link = next(one for one in wanted.node_pair_links if dark not in one.nodes)
-    answer = ask(*_narrow_run_to_node_pair(run, link, first))
+    answer = ask(*narrow_run_to_node_pair(run, link, first))
     if isinstance(answer, ReadySteps):
         steps = tuple(
             step.with_row(row_of_event("promote")) if step.kind is Action.PROMOTE_ALONE else step

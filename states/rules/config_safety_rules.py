@@ -12,11 +12,10 @@ from states.model.resource_on_node import DefinitionFact
 from states.model.state_enums import Role
 from states.model.step_effects import expected_net_settings
 from states.model.step_kinds import Action
+from states.model.write_guards import nodes_lacking_quorum_or_fencing
 from states.rules.node_reachability import refuse_wrong_drbd_device
 from states.rules.rule_context_and_violation import Check, RuleContext, SafetyRule
-from states.subjects.drift.facts import nodes_lacking_quorum_or_fencing
-from states.subjects.quorum.table import TIE
-from states.subjects.splitbrain.rules import is_connect_covered_by_consent
+from states.subjects.splitbrain.rules import DiscardContext, is_connect_covered_by_consent
 
 UNUSABLE_DEFINITION_RULES = ("cannot-describe", "same-device")
 """Rules about a definition with which nothing may be done at all: not even the way down is known to be harmless."""
@@ -101,7 +100,7 @@ def _is_after_sb_policy_irrelevant(asked: RuleContext) -> bool:
     return (
         not (attaches or connects)
         or asked.resource_pair.predicted_handshake.verdict in NO_SPLIT
-        or is_connect_covered_by_consent(asked.discard_context)
+        or is_connect_covered_by_consent(DiscardContext.of(asked))
     )
 
 
@@ -195,7 +194,8 @@ def _refuse_too_long_secret(asked: RuleContext) -> tuple[str, Advice] | None:
 def _refuse_quorum_on_drbd8(asked: RuleContext) -> tuple[str, Advice] | None:
     """DRBD 8 knows neither a third node nor a quorum."""
     node, wanted = asked.facts.node(asked.step.node), asked.wanted
-    concerned = (wanted.on_no_quorum or wanted.is_link) and (asked.step.layer == "config" or asked.step.kind is TIE)
+    starts_other_layer = asked.step.kind is Action.START_LAYER and asked.step.layer != "config"
+    concerned = (wanted.on_no_quorum or wanted.is_link) and not starts_other_layer
     if not concerned or node.generation not in (DrbdGeneration.V83, DrbdGeneration.V84):
         return None
     if wanted.is_link:

@@ -29,8 +29,13 @@ from states.rules.backing_disk_repair import (
     untrusted_disk_advice,
     why_overwrite_would_lose_data,
 )
-from states.rules.rule_context_and_violation import RuleContext, SafetyRule, advise_repair_on_node
-from states.subjects.growth.rules import is_named_source_of_first_copy
+from states.rules.rule_context_and_violation import (
+    LVM_UNDER_DRBD,
+    RuleContext,
+    SafetyRule,
+    advise_repair_on_node,
+    how_to_free_backing_disk,
+)
 from states.subjects.splitbrain import rules as losses
 
 Found = tuple[str, str | Advice] | None
@@ -162,8 +167,21 @@ def _advise_giving_up_inconsistent_side(asked: RuleContext) -> Advice | None:
     return advise_discarding(name, next(side.node for side in sides if side.disk is DiskState.INCONSISTENT))
 
 
+def was_never_good(side: ResourceOnNode) -> bool:
+    """Whether this side was never part of a pair."""
+    return side.volume.metadata is MetadataState.MISSING or (
+        side.identifiers is not None and side.identifiers.just_created
+    )
+
+
+def is_named_source_of_first_copy(asked: RuleContext, side: ResourceOnNode) -> bool:
+    """Whether cluster.toml says that this side has the data, and neither side was ever part of a pair."""
+    wanted = asked.wanted
+    return side.node == wanted.data_on and wanted.volume is None and all(map(was_never_good, asked.resource_pair.sides))
+
+
 def _refuse_unsafe_connect(asked: RuleContext) -> Found:
-    if losses.is_connect_covered_by_consent(asked.discard_context):
+    if losses.is_connect_covered_by_consent(losses.DiscardContext.of(asked)):
         return None
     pair, prediction = asked.resource_pair, asked.resource_pair.predicted_handshake
     if asked.step.kind is Action.ATTACH and not asked.own_side.trying:
@@ -300,7 +318,7 @@ def _refuse_deactivating_used_lvs(asked: RuleContext) -> Found:
 
 def _refuse_lossy_invalidate(asked: RuleContext) -> Found:
     why = why_overwrite_would_lose_data(asked.resource_pair, asked.own_side)
-    return None if why is None else (why, losses.LVM_UNDER_DRBD)
+    return None if why is None else (why, LVM_UNDER_DRBD)
 
 
 def _refuse_backing_disk_in_use(asked: RuleContext) -> Found:
@@ -313,7 +331,7 @@ def _refuse_backing_disk_in_use(asked: RuleContext) -> Found:
     mounts = side.volume.backing_mounts
     if not mounts:
         return seen, task_then_retry_advice(
-            ManualTask(ManualTaskKind.REPAIR_NODE, losses.how_to_free_backing_disk(side), side.node)
+            ManualTask(ManualTaskKind.REPAIR_NODE, how_to_free_backing_disk(side), side.node)
         )
     return seen, Advice(
         command=("umount", *mounts),

@@ -18,8 +18,8 @@ from states.model.remedy import (
 )
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskContents, MetadataState
+from states.model.step_kinds import NamedDisk
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
-from states.subjects.growth.steps import NamedDisk
 
 Found = tuple[str, Advice] | None
 

@@ -16,6 +16,7 @@ from states.model.copy_age import (
     is_older_generation,
     is_outdated_or_inconsistent,
     is_same_or_newer_generation,
+    may_take_over_by_ticket,
 )
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
@@ -47,14 +48,13 @@ from states.rules.fence_running_node import may_fence_running_peer
 from states.rules.node_reachability import advice_for_unreachable_node
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
 from states.rules.rule_context_and_violation import RuleContext, RuleViolation, SafetyRule, first_violation
+from states.rules.stale_copy import old_copy
 from states.rules.supervisor_limits import refuse_unattended_step
 from states.subjects.fencing.agents import AGENTS
 from states.subjects.fencing.steps import FENCE_PEER
 from states.subjects.fencing.tickets import RULES as TICKET_RULES
-from states.subjects.fencing.tickets import may_take_over_by_ticket
 from states.subjects.growth import rules as size_rules
 from states.subjects.growth.steps import ADD_METADATA, MAKE_ROOM
-from states.subjects.rehearsal.problems import old_copy
 from states.subjects.splitbrain import rules as losses
 from states.subjects.splitbrain.steps import DISCARDS, RECORD_CONSENT, SAVE
 from states.subjects.upgrade import rules as upgrade_rules
@@ -339,9 +339,9 @@ def _refuse_bad_recovery_record(asked: RuleContext) -> Found:
     """Recovery steps must name the victim on record. Any other step that cannot be undone needs readable records."""
     recovers = asked.step.kind in (*DISCARDS, SAVE, RECORD_CONSENT)
     return (
-        losses.refuse_conflicting_victim(asked.discard_context)
+        losses.refuse_conflicting_victim(losses.DiscardContext.of(asked))
         if recovers
-        else losses.refuse_if_record_unreadable(asked.discard_context)
+        else losses.refuse_if_record_unreadable(losses.DiscardContext.of(asked))
     )
 
 
@@ -405,17 +405,22 @@ RULES: dict[str, SafetyRule] = {
         SafetyRule("only-older-steps-down", _refuse_demote_of_newer_data),
         SafetyRule("unknown-is-not-down", _refuse_if_peer_state_unknown),
         SafetyRule(
-            "no-discard-without-consent", lambda asked: losses.refuse_without_valid_consent(asked.discard_context)
+            "no-discard-without-consent",
+            lambda asked: losses.refuse_without_valid_consent(losses.DiscardContext.of(asked)),
         ),
         SafetyRule("one-victim", _refuse_bad_recovery_record),
-        SafetyRule("victim-is-idle", lambda asked: losses.refuse_if_victim_in_use(asked.discard_context)),
+        SafetyRule("victim-is-idle", lambda asked: losses.refuse_if_victim_in_use(losses.DiscardContext.of(asked))),
         SafetyRule(
-            "never-discard-the-only-good", lambda asked: losses.refuse_if_survivor_unhealthy(asked.discard_context)
+            "never-discard-the-only-good",
+            lambda asked: losses.refuse_if_survivor_unhealthy(losses.DiscardContext.of(asked)),
         ),
         SafetyRule("primary-first", lambda asked: losses.refuse_if_third_node_primary(asked.facts, asked.wanted)),
-        SafetyRule("save-before-discard", lambda asked: losses.refuse_discard_before_save(asked.discard_context)),
         SafetyRule(
-            "fence-the-hung-victim-only", lambda asked: losses.refuse_unjustified_power_cycle(asked.discard_context)
+            "save-before-discard", lambda asked: losses.refuse_discard_before_save(losses.DiscardContext.of(asked))
+        ),
+        SafetyRule(
+            "fence-the-hung-victim-only",
+            lambda asked: losses.refuse_unjustified_power_cycle(losses.DiscardContext.of(asked)),
         ),
         *witness_rules.RULES,
         SafetyRule("fence-the-lost-only", _refuse_unjustified_fencing),
@@ -423,7 +428,8 @@ RULES: dict[str, SafetyRule] = {
         *jobs.RULES,
         SafetyRule("verify-at-rest", lambda asked: why_verify_cannot_run(asked.resource_pair)),
         SafetyRule(
-            "discards-the-victim-only", lambda asked: losses.refuse_if_survivor_would_lose(asked.discard_context)
+            "discards-the-victim-only",
+            lambda asked: losses.refuse_if_survivor_would_lose(losses.DiscardContext.of(asked)),
         ),
     )
 }

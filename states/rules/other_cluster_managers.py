@@ -14,7 +14,6 @@ from states.model.goal import Goal, Refused, WantedResource
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import Direction, Role
 from states.model.step_definition import StepKind
-from states.subjects.splitbrain.steps import PAUSE_MANAGER
 
 RULE = "other-manager"
 
@@ -187,7 +186,7 @@ def refuse_step_under_other_manager(
 ) -> tuple[str, str] | None:
     """The rule: what was seen and what to type, or None."""
     if do.leaves_drbd_alone and not goal.unasked:
-        return _refuse_pause_if_victim_primary(facts, goal, resource) if do is PAUSE_MANAGER else None
+        return _refuse_pause_if_victim_primary(facts, goal, resource) if do.pauses_manager else None
     found = [(fact, node.name) for node in facts.nodes for fact in node.managers if fact.resource == resource]
     told = {fact.program for fact, _ in found if can_manager_be_paused(fact) and fact.paused}
     for fact, node in found:

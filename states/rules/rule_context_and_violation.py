@@ -14,10 +14,12 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, Refused, RunLedger, Step, WantedResource
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, as_advice, task_then_retry_advice
 from states.model.resource_on_node import ResourceOnNode
-from states.subjects.splitbrain.rules import DiscardContext
 
 REPAIR_NODE = "to see the cause: orchestrate status --why. Remove it on {}, then run the same command again"
 """What to type next after a fault on a node."""
+LVM_UNDER_DRBD = "orchestrate explain 'LVM under DRBD'"
+
+
 KEEP_DATA = Advice(
     first=ManualTask(
         ManualTaskKind.DECIDE,
@@ -25,6 +27,17 @@ KEEP_DATA = Advice(
         "disk",
     )
 )
+
+
+def how_to_free_backing_disk(side: ResourceOnNode) -> str:
+    """How to stop what uses a backing disk that DRBD does not have."""
+    mounts = side.volume.backing_mounts
+    unmount = f"save what was written there, which is on no other disk; then on {side.node}: umount {' '.join(mounts)}"
+    return (
+        unmount
+        if mounts
+        else f"stop what uses it on {side.node} (see `lsblk`). A volume group on that disk: vgchange -an NAME"
+    )
 
 
 def advise_repair_on_node(node: str) -> Advice:
@@ -90,11 +103,6 @@ class RuleContext:
         """The other side."""
         other = next(name for name in self.wanted.nodes if name != self.step.node)
         return self.facts.node(other).side(self.step.resource)
-
-    @property
-    def discard_context(self) -> DiscardContext:
-        """The same question for the rules about lost changes, which are those of all volumes."""
-        return DiscardContext(self.whole or self.facts, self.step, self.wanted, self.goal, self.ledger)
 
     @cached_property
     def resource_pair(self) -> Pair:

@@ -37,9 +37,14 @@ from states.rules.mixed_versions import RULE as SAME_VERSION
 from states.rules.mixed_versions import find_version_conflict
 from states.rules.node_reachability import advice_for_unreachable_node
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
-from states.rules.rule_context_and_violation import KEEP_DATA, RuleViolation, first_violation
+from states.rules.rule_context_and_violation import (
+    KEEP_DATA,
+    LVM_UNDER_DRBD,
+    RuleViolation,
+    first_violation,
+    how_to_free_backing_disk,
+)
 from states.rules.supervisor_limits import refuse_unattended_step
-from states.subjects.splitbrain.rules import LVM_UNDER_DRBD, how_to_free_backing_disk
 
 
 @frozen

@@ -7,19 +7,19 @@ from states.model.copy_age import (
     attached_since_last_connection,
     has_outdated_peer_in_sight,
     has_served_alone,
+    has_ticket,
     is_older_generation,
     is_outdated_or_inconsistent,
+    may_take_over_by_ticket,
 )
-from states.model.facts import ClusterFacts
+from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, RunLedger, WantedResource
 from states.model.quorum import has_quorum_without_peer
-from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_repair, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, DiskState, Role
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.rule_context_and_violation import RuleContext
-from states.subjects.fencing.tickets import has_ticket, may_take_over_by_ticket
-from states.subjects.rehearsal.problems import old_copy
 
 RULE = "no-start-alone-unsure"
 RISK_FLAG = "--risk-old-data"
@@ -163,3 +163,13 @@ def _auto_discard_warning(side: ResourceOnNode, wanted: WantedResource, lost: st
         f". DRBD would then discard one node's writes without asking ({named}). To prevent that, type "
         f"`drbdadm disconnect {wanted.name}` on {side.node} before {lost} starts"
     )
+
+
+def old_copy(node: NodeFacts, resource: str) -> tuple[str, Advice] | None:
+    """Return the evidence that this node's disk has gone back in time, and the advice for while its peer runs. None if
+    there is no evidence."""
+    found = node.installation.rehearsal if node.installation else None
+    for one in found.failures if found else ():
+        if one.old_copy_of == resource:
+            return f"{node.name} {one.what}", advise_repair(node.name, f"on {node.name}, {one.task}", UP)
+    return None

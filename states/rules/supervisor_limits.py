@@ -12,7 +12,6 @@ from states.model.goal import Goal, Step
 from states.model.job import ROLLING_KINDS
 from states.model.layer_names import plain_name
 from states.model.step_kinds import Action
-from states.subjects.splitbrain.steps import DISCARD
 
 TAKEN_DOWN = "down"
 """What a node remembers of an `orchestrate down`, until the next `up`."""
@@ -41,7 +40,7 @@ def refuse_unattended_step(facts: ClusterFacts, step: Step, goal: Goal, nodes: t
 def _is_lossless_discard(step: Step, goal: Goal) -> bool:
     """Whether the step discards a side that provably changed nothing since the two parted. No human has to agree to
     that, and other rules prove it again."""
-    return step.kind is DISCARD and any(
+    return step.kind.may_lose_nothing and any(
         one.resource == step.resource and one.by == NOTHING_CHANGED for one in goal.consents
     )
 

@@ -1,12 +1,12 @@
 """One folder for each subject, with its facts, tables, rules and problems.
 
-The core finds a subject's tables by the names of its files. `table.py` or `steps.py` exports `MACHINES`, and `table.py`
-exports the tables of long jobs as `JOBS`. Neither may import a planner, because the planners need all tables.
+The core finds a subject's parts by the names of its files, which `docs/internals/extending.md` lists. `table.py` and
+`steps.py` may not import a planner, because the planners need all tables.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from functools import cache
 from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
@@ -19,7 +19,7 @@ SUBJECTS = (
     # which node may go on alone
     *("fencing", "quorum", "witness"),
     # the layers of the two layouts
-    *("setup", "firewall", "cluster", "gfs2", "rhcs", "service", "connections"),
+    *("setup", "cluster", "gfs2", "rhcs", "service", "connections"),
     # the file server
     *("samba", "ctdb", "settings", "shares", "flusher", "users", "domain", "discovery", "nfs", "exports"),
     # the files
@@ -43,10 +43,9 @@ SUBJECTS = (
 """From the disks upwards. Problems of the same severity are shown in this order."""
 
 
-def exported_by_subjects(file: str, name: str, parent: str = __name__) -> Iterator[Any]:
-    """Yield `name` from that file of each subject that has both. `parent`: the package with the subjects' folders."""
-    for subject in SUBJECTS:
-        if find_spec(f"{parent}.{subject}") and find_spec(f"{parent}.{subject}.{file}"):
-            module = import_module(f"{parent}.{subject}.{file}")
-            if hasattr(module, name):
-                yield getattr(module, name)
+@cache
+def exported_by_subjects(file: str, name: str, parent: str = __name__) -> tuple[Any, ...]:
+    """Return `name` from that file of each subject that has both. `parent`: the package with the subjects' folders."""
+    folders = (f"{parent}.{subject}" for subject in SUBJECTS)
+    modules = (import_module(f"{one}.{file}") for one in folders if find_spec(one) and find_spec(f"{one}.{file}"))
+    return tuple(getattr(module, name) for module in modules if hasattr(module, name))

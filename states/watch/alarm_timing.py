@@ -24,6 +24,7 @@ from states.machines.resource import worst_pair
 from states.machines.resource_pair import current_uuids_differ
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, RunLedger, RunState
+from states.model.installation import BACK, RebootNote
 from states.model.job import ROLLING_KINDS
 from states.model.problem import LayerOnNode, Problem, Scope
 from states.model.remedy import ManualTask
@@ -33,7 +34,6 @@ from states.planning.repair.plan import FLAPPING, REPAIR, RepairPolicies, Superv
 from states.planning.waiting_advice import cluster_fences_by_itself
 from states.rules.jobs import seen_job
 from states.rules.node_reachability import evidence_node_is_running
-from states.subjects.installation.facts import BACK, RebootNote
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.supervisor_decision import REPAIR_FAILED
 

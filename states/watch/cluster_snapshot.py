@@ -18,7 +18,7 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.problem import Problem
 from states.model.state_enums import Resource, Role
-from states.subjects.verify.rules import VerifyResult
+from states.model.verify_record import VerifyResult
 from states.watch.resync_stall import ResyncProgress
 from states.watch.state_colours import state_beside_primary
 

@@ -24,8 +24,7 @@ from states.health.unserved import WRITES_WAIT
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.problem import Problem
 from states.model.running_config import RecordsOnNode
-from states.subjects.verify.record import VerifyRecord
-from states.subjects.verify.rules import VerifyResult
+from states.model.verify_record import VerifyRecord, VerifyResult
 from states.watch.cluster_health import ClusterHealth, HealthLevel
 from tests.support.stack_cluster import FENCED, ONE, OTHER, away, facts_of, loaded, with_side
 

@@ -5,9 +5,10 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from orchestrator.config import load
+from orchestrator.render.addresses import places_of_clients
 from orchestrator.run.progress_listener import RunOutcome
 from orchestrator.subjects.adoption.run_surveys import ConfigToApply
-from orchestrator.subjects.shares.addresses import dns_lines, places_of_clients, share_address_lines
+from orchestrator.subjects.shares.addresses import dns_lines, share_address_lines
 from orchestrator.subjects.up_down import command as up_down
 from states.model.goal import GoalReached, Step
 from states.model.step_kinds import Action

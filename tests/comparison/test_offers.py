@@ -6,7 +6,7 @@ import anyio
 import pytest
 
 from orchestrator.config import load
-from orchestrator.subjects.comparison.offers import check_offers
+from orchestrator.subjects.comparison.findings import check_offers
 from orchestrator.subjects.comparison.parse import parse_exports
 from orchestrator.subjects.comparison.run import ComparedServer
 from tests.config.config_support import GOOD, written

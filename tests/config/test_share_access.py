@@ -10,7 +10,7 @@ from orchestrator.subjects.exports.files import render_exports
 from orchestrator.subjects.samba.files import render_samba_conf
 from orchestrator.subjects.shares.access import Right, access_of_user, overlap_warnings
 from orchestrator.subjects.shares.new_overlaps import refuse_new_overlap
-from orchestrator.subjects.shares.validate import share_warnings
+from orchestrator.subjects.shares.validate import warnings
 from orchestrator.transport import CommandExited
 from tests.support.stack_cluster import loaded
 from tests.users.pair_support import CLUSTER
@@ -91,4 +91,4 @@ def test_a_path_that_samba_would_shorten_is_refused(tmp_path):
 @pytest.mark.parametrize(("name", "count"), [("Bu\u0308ro", 1), ("Büro", 0)])
 def test_a_name_that_clients_would_type_differently_is_a_warning(tmp_path, name, count):
     config = loaded(tmp_path, f'{PAIR}[share."{name}"]\nwrite = ["anna"]')
-    assert ["clients do not find it" in one for one in share_warnings(config)] == [True] * count
+    assert ["clients do not find it" in one for one in warnings(config)] == [True] * count

@@ -12,13 +12,12 @@ from orchestrator.subjects.drill.command import _refuse_if_changed
 from states.health.take_over_readiness import take_over_readiness
 from states.model.address_move import NO_MOVE, AddressMove
 from states.model.goal import RefusalKind, Refused, RunLedger
+from states.model.installation import Installation, Rehearsal
 from states.model.state_enums import ConnectionState, Layer
 from states.planning.decide import decide
 from states.planning.plan import build_plan
 from states.rules.supervisor_limits import TAKEN_DOWN
 from states.subjects.drill.plan import DrillPlan, plan_drill
-from states.subjects.installation.facts import Installation
-from states.subjects.rehearsal.facts import Rehearsal
 from tests.ctdb.facts_support import TEXT, A, B, seen
 from tests.support.stack_cluster import ONE, OTHER, away, goal_of, loaded, off, with_layer, with_side
 

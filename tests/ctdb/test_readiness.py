@@ -26,12 +26,11 @@ from states.history.records import SignOfLife, record_from_json, record_to_json
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import LayerFact
 from states.model.goal import RunLedger
+from states.model.installation import STALE_SECONDS, FailedTrial, Installation, Installed, Rehearsal
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import Layer
 from states.planning.repair.plan import RepairPolicies
 from states.subjects.drill.plan import DrillPlan, plan_drill
-from states.subjects.installation.facts import Installation, Installed
-from states.subjects.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
 from states.watch.cluster_health import judge_health
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.ctdb.facts_support import TEXT, A, B, seen

@@ -12,11 +12,11 @@ from orchestrator.cli.status import status_to_json
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.errors import RefusedError
 from orchestrator.layers.profiles import expected_stack
-from orchestrator.node import run_health_checks
 from orchestrator.node.records import alarms_line, parse_supervisor_lock
 from orchestrator.subjects.ctdb.layers import record_move_argv
 from orchestrator.subjects.ctdb.parse import recorded_move
 from orchestrator.subjects.exports.layers import SUBJECT
+from orchestrator.subjects.service import run_health_checks
 from orchestrator.subjects.up_down.down import why_stop_ends_serving
 from orchestrator.subjects.up_down.restart import node_stopper
 from orchestrator.text.output_sections import OutputSections

@@ -16,7 +16,9 @@ from orchestrator.node.records import format_service_record, parse_node_records
 from orchestrator.node.steps import step_argv
 from orchestrator.text.output_sections import OutputSections
 from states import handshake
-from states.health.cluster_findings import collect_findings
+from states.diagnosis.quorum import quorum_warnings
+from states.health.cluster_findings import collect_findings, find_differences
+from states.health.risky_settings import why_takeover_is_disabled
 from states.health.serving_summary import ServingState, summarize_serving
 from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import parse_handshake_settings
@@ -29,9 +31,7 @@ from states.model.running_config import RecordsOnNode, ServicePart, ServiceRecor
 from states.model.state_enums import Direction, DiskState, Resource, Role
 from states.model.step_kinds import Action
 from states.planning.plan import build_plan
-from states.subjects.drift.problems import drift_problems, why_takeover_is_disabled
 from states.subjects.drift.steps import NOTE_GUARDS
-from states.subjects.quorum.messages import quorum_warnings
 from tests.states.tie_breaker_support import ONE, OTHER, RECORDED, THIRD, config, says, seen, steps
 
 __all__ = ["config"]
@@ -100,7 +100,7 @@ def test_a_quorum_that_is_off_withdraws_the_promise_and_is_noted_on_the_other_no
         why_takeover_is_disabled(goal, facts)
         == f"Nothing is taken over while r0 on {ONE} runs with quorum off in place of majority."
     )
-    assert [one.severity for one in drift_problems(goal, facts)] == [Severity.CRITICAL]
+    assert [one.severity for one in find_differences(goal, facts)] == [Severity.CRITICAL]
     assert steps(says(config, facts)) == [(NOTE_GUARDS, OTHER)]
 
 

@@ -11,7 +11,8 @@ import pytest
 from fixtures.lab.containers import NAMES
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.subjects.adoption import in_force
-from orchestrator.subjects.adoption.settle_defaults import kept_default_problems, settle_defaults
+from orchestrator.subjects.adoption.findings import kept_default_problems
+from orchestrator.subjects.adoption.settle_defaults import settle_defaults
 from orchestrator.subjects.exports.files import EXPORTS, SERVER, STATE_UNIT_PATH, nfs_files, render_exports
 from orchestrator.subjects.exports.layers import SUBJECT, apply_exports_argv
 from orchestrator.text.node_parts import PLACES

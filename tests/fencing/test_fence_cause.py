@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from orchestrator.subjects.fencing.parse import parse_last_fence
+from orchestrator.subjects.fencing.node_facts import parse_last_fence
 from states.model.past_fence import LinkFault
 from tests.fencing.fence_script_support import FAVOURITE, VICTIM, fence
 

@@ -16,6 +16,7 @@ from states.machines.backing_disk import BackingDisk
 from states.machines.degraded import classify_lone_side
 from states.machines.resource import classify_pair, classify_single_side, worst_pair
 from states.model.copy_age import ledger_preferring_last_primary
+from states.model.fencing_arbiter import Failover
 from states.model.goal import RunState, Step
 from states.model.state_enums import Layer, Recovery, Resource, Role
 from states.model.state_table import OnNodes
@@ -25,7 +26,6 @@ from states.rules.backing_disk_repair import is_disk_use_unrecorded
 from states.rules.doubted_disk import classify_doubt
 from states.subjects.drift.facts import cluster_service_records, kernel_setting_differences, removed_parts_still_running
 from states.subjects.drift.steps import Drift, growth_state, settings_state
-from states.subjects.fencing.fencing_arbiter import Failover
 from states.subjects.growth.plan import steps_to_keep_existing_data
 from states.subjects.growth.steps import Size, shortfalls, sides_of_each_volume
 from states.subjects.installation.steps import Setup, setup_state

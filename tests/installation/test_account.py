@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from orchestrator.config import load, ssh_settings
-from orchestrator.subjects.installation.parse import ExpectedInstallation, installation_facts
+from orchestrator.subjects.installation.node_facts import ExpectedInstallation, installation_facts
 from orchestrator.subjects.installation.settings import settings_digest
 from orchestrator.subjects.installation.steps import CALLS
 from orchestrator.subjects.preparation.probe import find_sudo_rules, remove_sudo_rules
@@ -15,8 +15,8 @@ from orchestrator.subjects.preparation.section import PrepareSection
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.facts import ClusterFacts, NodeFacts
+from states.model.installation import admission_digest
 from states.model.state_enums import Node
-from states.subjects.installation.facts import admission_digest
 from states.subjects.installation.steps import ADMIT_NODES, MAKE_ACCOUNT, node_logins
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started

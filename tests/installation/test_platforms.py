@@ -18,13 +18,13 @@ from packaging.specifiers import SpecifierSet
 
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.installation import wheels
-from orchestrator.subjects.installation.parse import ExpectedInstallation, installation_facts
+from orchestrator.subjects.installation.node_facts import ExpectedInstallation, installation_facts
 from orchestrator.subjects.installation.program import _certificate_files, _libraries, program_digest
 from orchestrator.subjects.installation.steps import program_archive
 from orchestrator.subjects.installation.wheels import tag_fits
 from orchestrator.text.output_sections import OutputSections
+from states.model.installation import NodePlatform
 from states.planning.plan import build_plan
-from states.subjects.installation.facts import NodePlatform
 from states.subjects.installation.problems import installation_alarms
 from states.subjects.installation.steps import COPY_PROGRAM
 from tests.installation.settings_support import SERVICE, written

@@ -19,7 +19,7 @@ from orchestrator.subjects.witness.driver import witness_facts
 from orchestrator.supervisor.listeners.alerts import load_alert_state
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer
-from states.subjects.verify.record import parse_verify_record
+from states.model.verify_record import parse_verify_record
 from tests.installation.kit_support import stored_files
 from tests.installation.reworded_support import with_plain_names
 from tests.support.released_commands import LATER, typed

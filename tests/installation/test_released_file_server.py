@@ -17,7 +17,7 @@ from orchestrator.config import load
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.layers.layer_driver_types import StepContext
-from orchestrator.layers.profiles import FILE_SERVERS, SERVICE_PROFILE, layer_step_argv
+from orchestrator.layers.profiles import MODERN_PROFILE, SERVICE_PROFILE, layer_step_argv
 from orchestrator.node.records import format_drill_record, format_service_record, parse_node_records
 from orchestrator.run.history import parse_history
 from orchestrator.run.journal import Journal
@@ -25,6 +25,7 @@ from orchestrator.subjects.adoption.in_force import NodeInForce, NodesInForce
 from orchestrator.subjects.adoption.settle_defaults import settle_defaults
 from orchestrator.subjects.exports.files import SERVER
 from orchestrator.subjects.rehearsal.record import parse_record
+from orchestrator.subjects.settings.layers import file_servers
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.text.node_parts import PLACES
 from orchestrator.web.history_json import history_to_json
@@ -110,7 +111,7 @@ def test_the_file_of_a_nodes_supervisor_loads(node, config, tmp_path):
 @pytest.mark.parametrize("node", NODES)
 def test_no_file_that_it_wrote_needs_apply_config(node, config):
     there = files_of_node(node)
-    wanted = [one for profile in (SERVICE_PROFILE, FILE_SERVERS) for one in profile.files(config, node)]
+    wanted = [one for profile in (SERVICE_PROFILE, file_servers(MODERN_PROFILE)) for one in profile.files(config, node)]
     kept = {one: there[one.path] for one in wanted if one.path in there}
     assert {FENCE_PATH, SERVER, "/etc/samba/orchestrate.conf"} <= {one.path for one in kept}
     assert not [one.path for one, text in kept.items() if not (one.matches_text(text) or one.may_overwrite(text))]

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.firewall.parse import firewall_state_of_port, firewall_state_of_ports
 from orchestrator.node import look
-from orchestrator.subjects.firewall.parse import firewall_state_of_port, firewall_state_of_ports
 from states.model.state_enums import Layer
 from tests.support.captures import CAPTURES
 

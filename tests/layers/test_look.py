@@ -13,7 +13,7 @@ from attrs import evolve
 from fixtures.looks import parse_node_facts
 from orchestrator.config import Config
 from orchestrator.layers.profiles import read_stack_layer_facts
-from orchestrator.subjects.fencing.parse import parse_fencing_records
+from orchestrator.subjects.fencing.node_facts import parse_fencing_records
 from orchestrator.subjects.gfs2.parse import volume_layer_fact
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import PendingFenceFact

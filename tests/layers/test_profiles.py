@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.layers.layer_driver_types import StepContext
-from orchestrator.layers.profiles import MODERN_PROFILE, RHCS_PROFILE, SERVICE_PROFILE, layer_step_argv
+from orchestrator.layers.profiles import MODERN_PROFILE, PROFILES_BY_NAME, SERVICE_PROFILE, layer_step_argv
 from orchestrator.node import steps
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.machines import layer
@@ -40,7 +40,7 @@ EVERY = PROFILES["modern"]
 """Every layer above DRBD, whatever serves the shares."""
 OLD = [*RHCS, *SAMBA_LAYERS["plain"]]
 """Those of Fedora 14 and RHEL 6."""
-OLD_FUNCTIONS = FUNCTIONS | set(re.findall(r"^(\w+)\(\)", "".join(RHCS_PROFILE.act_scripts), re.MULTILINE))
+OLD_FUNCTIONS = FUNCTIONS | set(re.findall(r"^(\w+)\(\)", "".join(PROFILES_BY_NAME["rhcs"].act_scripts), re.MULTILINE))
 
 
 @pytest.mark.parametrize("profile", [*PROFILES.values(), *((*MODERN, *layers) for layers in SAMBA_LAYERS.values())])
@@ -135,11 +135,11 @@ def test_a_layer_is_found_by_its_name_and_by_the_name_it_has_for_a_volume() -> N
 
 @pytest.mark.parametrize("one", OLD, ids=lambda one: one.name)
 def test_every_layer_of_rhcs_has_a_reader(one: LayerSpec) -> None:
-    assert one.name in RHCS_PROFILE.drivers
+    assert one.name in PROFILES_BY_NAME["rhcs"].drivers
 
 
 def test_no_reader_of_rhcs_is_for_nobody() -> None:
-    assert set(RHCS_PROFILE.drivers) == {one.name for one in OLD}
+    assert set(PROFILES_BY_NAME["rhcs"].drivers) == {one.name for one in OLD}
 
 
 @pytest.mark.parametrize("one", OLD, ids=lambda one: one.name)

@@ -21,12 +21,12 @@ from orchestrator.drbd.definitions.connection_settings import parse_no_quorum_po
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.errors import OrchestrateError
+from orchestrator.firewall.parse import firewall_state_of_ports
 from orchestrator.node.boot_facts_parser import parse_boot_facts
 from orchestrator.node.follow import classify_log_lines
 from orchestrator.node.lease import describe_other_run
 from orchestrator.node.script_runner import parse_node_reply
 from orchestrator.subjects.adoption.node_survey import parse_node_survey
-from orchestrator.subjects.firewall.parse import firewall_state_of_ports
 from orchestrator.subjects.splitbrain import dump_md, lvm_metadata
 from orchestrator.subjects.splitbrain.manifest import Manifest
 from orchestrator.subjects.splitbrain.node_disk import (

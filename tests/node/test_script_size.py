@@ -6,12 +6,14 @@ import subprocess
 
 import pytest
 
-from orchestrator.layers.profiles import RHCS_PROFILE, SERVICE_PROFILE
+from orchestrator.layers.profiles import PROFILES_BY_NAME, SERVICE_PROFILE
 from orchestrator.node import look, steps
 from orchestrator.text.read_shell_scripts import PACKAGE, shorten_script
 
 OF_A_SERVICE = (look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts)
-SCRIPTS = tuple(dict.fromkeys((*OF_A_SERVICE, *RHCS_PROFILE.look_scripts, *RHCS_PROFILE.act_scripts)))
+SCRIPTS = tuple(
+    dict.fromkeys((*OF_A_SERVICE, *PROFILES_BY_NAME["rhcs"].look_scripts, *PROFILES_BY_NAME["rhcs"].act_scripts))
+)
 HANDLER = sorted((*PACKAGE.glob("subjects/fencing/handler/*.sh"), *PACKAGE.glob("subjects/witness/*.sh")))
 SCRIPTS += tuple(path.read_text() for path in HANDLER)
 MOST_BYTES = 122 * 1024

@@ -46,10 +46,10 @@ from states.model.facts import ClusterFacts, LayerFact, PendingFenceFact
 from states.model.goal import GoalReached
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.state_enums import Layer
+from states.model.verify_record import VerifyResult
 from states.planning.plan import build_plan
 from states.planning.repair.plan import SupervisorDecision
 from states.subjects.splitbrain.assessment import assess_split_brain
-from states.subjects.verify.rules import VerifyResult
 from states.watch.alert_schedule import Alert, AlertPhase
 from states.watch.cluster_snapshot import StateTransition
 from tests.support.stack_cluster import FENCED, OLD_STACK, ONE, OTHER, SERVICE, facts_of, loaded

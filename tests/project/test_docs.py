@@ -20,6 +20,7 @@ from orchestrator.config import supervise as supervise_config
 from orchestrator.config.section_introspection import describe_section, section_classes_by_heading
 from orchestrator.subjects.domain.section import DomainSection
 from orchestrator.subjects.exports.section import ExportSection
+from orchestrator.subjects.fencing.section import FenceSection
 from orchestrator.subjects.service import section as service_config
 from orchestrator.subjects.shares.section import ShareSection
 from orchestrator.text.node_parts import NODE_PARTS
@@ -45,7 +46,7 @@ SECTIONS = {
     config.VolumeSection: "[resource.NAME.volume.N]",
     supervise_config.SuperviseSection: "[supervise]",
     supervise_config.AlertsSection: "[supervise.alerts]",
-    stack_config.FenceSection: "[node.NAME.fence]",
+    FenceSection: "[node.NAME.fence]",
     stack_config.CorosyncSection: "[corosync]",
     supervise_config.NamesSection: "[supervise.names]",
     supervise_config.PageSection: "[supervise.page]",

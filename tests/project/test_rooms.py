@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import ast
 import re
 from functools import cache
 from graphlib import TopologicalSorter
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -31,6 +33,7 @@ ROOMS = {
     "orchestrator.ssh": "how a node is reached",
     "orchestrator.config": "cluster.toml",
     "orchestrator.names": "DNS, hosts file, program",
+    "orchestrator.firewall": "whether a node lets a packet in",
     "orchestrator.layers": "the layers around DRBD: looks, files and steps",
     "orchestrator.drbd.definitions": "DRBD's own files: read, compared, changed",
     "orchestrator.drbd": "DRBD: looks, files and steps",
@@ -53,6 +56,7 @@ STARTS = {"orchestrator.__main__", "orchestrator.graph"}
 """Modules that people start: they stand above everything."""
 
 
+@cache
 def modules():
     """Every module of the product, by its full name."""
     files = [path for top in ("states", "orchestrator") for path in sorted((HERE / top).rglob("*.py"))]
@@ -70,15 +74,50 @@ def imports():
     return tuple(_each_import())
 
 
-def _each_import():
+def _each_import(*, only_at_top=False):
     known = modules()
     for module, path in known.items():
-        for name in named(path):
+        for name in named(path, only_at_top=only_at_top):
             target = name
             while target and target not in known:
                 target = target.rpartition(".")[0]
             if target:
                 yield module, target
+
+
+@cache
+def contract_calls():
+    """Each call of `exported_by_subjects`: its module, the subjects' file, the name, and whether an import runs it."""
+    return tuple(one for module, path in modules().items() for one in _contract_calls_in(module, path.read_text()))
+
+
+def _contract_calls_in(module, text):
+    asking = re.compile(r"(?:exported_by|tables_of|found_by)_subjects")
+    for statement in ast.parse(text).body if asking.search(text) else ():
+        for call in ast.walk(statement):
+            if isinstance(call, ast.Call) and asking.search(ast.unparse(call.func)):
+                words = [one.value for one in call.args if isinstance(one, ast.Constant)]
+                words = ["validate", *words] if "found_by" in ast.unparse(call.func) else words
+                is_at_import = isinstance(statement, ast.Assign | ast.AnnAssign)
+                yield from [(module, *words, is_at_import)] if len(words) == 2 else []
+
+
+def files_of_subjects(asker, file):
+    parent = "states" if "from states.subjects import" in modules()[asker].read_text() else "orchestrator"
+    return [name for subject in SUBJECTS if (name := f"{parent}.subjects.{subject}.{file}") in modules()]
+
+
+def imports_by_contract():
+    at_import = ((module, file) for module, file, _, is_at_import in contract_calls() if is_at_import)
+    return [(module, other) for module, file in at_import for other in files_of_subjects(module, file)]
+
+
+def test_each_part_of_the_contract_is_exported_and_explained():
+    """A misspelt name would leave a subject out without any error."""
+    rows = (HERE / "docs/internals/extending.md").read_text().splitlines()
+    for module, file, name, _ in contract_calls():
+        assert any(hasattr(import_module(one), name) for one in files_of_subjects(module, file)), (module, name)
+        assert any(row.startswith(f"| `{file}.py`") and f"`{name}`" in row for row in rows), (file, name)
 
 
 def test_imports_point_one_way():
@@ -121,6 +160,14 @@ def test_no_modules_import_each_other_in_a_circle(top):
     order.prepare()
 
 
+def test_no_part_of_a_subject_imports_the_module_that_collects_it():
+    """The part would be missed while it is half imported. An import inside a function comes later, and does no harm."""
+    order = TopologicalSorter()
+    for one, other in (*_each_import(only_at_top=True), *imports_by_contract()):
+        order.add(one, other)
+    order.prepare()
+
+
 def test_only_commands_import_the_lab_and_nothing_imports_a_test():
     wrong = [
         f"{module} imports {name}"
@@ -140,7 +187,7 @@ BUILD_COMMANDS = {
     # streams of lines
     "orchestrator.node.follow.event_streams",
     "orchestrator.node.follow.node_follower",
-    "orchestrator.supervisor.service_checker",
+    "orchestrator.subjects.service.checker",
     # they make a command now, and send it later or several times
     "orchestrator.run.history",
     "orchestrator.subjects.splitbrain.node_commands_for_saving",

@@ -15,18 +15,18 @@ from orchestrator.subjects.rehearsal.node_calls import TrialRunner
 from orchestrator.subjects.rehearsal.record import format_record, parse_record, write_record
 from orchestrator.subjects.rehearsal.trials import Trial
 from orchestrator.transport import CommandExited
+from states.diagnosis.take_over_doubts import rehearsal_problems
 from states.health.assessment import Assessment
 from states.health.take_over_readiness import TakeOver
 from states.health.what_if import Forecaster
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.goal import RunLedger, RunState
+from states.model.installation import STALE_SECONDS, FailedTrial, Rehearsal
 from states.model.remedy import UP
 from states.model.running_config import RecordsOnNode
 from states.planning.move_target import refuse_unfit_move_target
 from states.planning.next_step_advice import next_step
 from states.planning.repair.plan import RepairPolicies, SupervisorDecision
-from states.subjects.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
-from states.subjects.rehearsal.problems import rehearsal_problems
 from states.watch.alarm_timing import AlarmTimer, Moment
 from states.watch.cluster_health import HealthLevel, judge_health
 from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, changed, installed, lost, repaired, with_tickets

@@ -11,7 +11,7 @@ import pytest
 import trio.testing
 
 from fixtures.sim.on_nodes.stack import on_nodes_config
-from orchestrator.subjects.rehearsal import rehearser
+from orchestrator.subjects.rehearsal import supervise as rehearser
 from orchestrator.subjects.rehearsal.record import parse_record
 from orchestrator.transport import CommandExited
 from states.health.assessment import Assessment

@@ -6,7 +6,7 @@ from unittest import mock
 
 import pytest
 
-from orchestrator.subjects.rehearsal.system_disk import FILE_BYTES, FILES, keep_reserve, release_reserve_if_full
+from orchestrator.supervisor.system_disk import FILE_BYTES, FILES, keep_reserve, release_reserve_if_full
 
 
 @pytest.mark.parametrize(("blocks", "inodes"), [(0, 10**6), (10**6, 0)])

@@ -24,7 +24,7 @@ from orchestrator.supervisor.listeners.prometheus_format import render_families
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.state_enums import Direction
-from states.subjects.verify.record import KnownVerifies
+from states.model.verify_record import KnownVerifies
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 

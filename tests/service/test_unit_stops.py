@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.subjects.service.unit_stops import UnitStop, parse_unit_stops
+from orchestrator.subjects.service.supervise import UnitStop, parse_unit_stops
 
 
 def shown(mount, unit):

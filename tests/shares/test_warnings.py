@@ -6,8 +6,8 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.layers.service.serving import file_server_config
+from orchestrator.layers.layer_driver_types import expected_service
 from orchestrator.subjects.service.parse import service_layer_fact
-from orchestrator.subjects.service.steps import expected_service
 from orchestrator.text.output_sections import OutputSections
 
 CONFIG = file_server_config()

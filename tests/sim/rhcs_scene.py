@@ -10,7 +10,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.rhcs.stack import RhcsStack
 from fixtures.sim.layers.stage import Scene, play, stack_config
 from orchestrator.config import Config
-from orchestrator.config.stack_sections import FenceSection
+from orchestrator.subjects.fencing.section import FenceSection
 
 Act = Callable[[Scene], Awaitable[None]]
 

@@ -6,7 +6,7 @@ from attrs import evolve
 
 from fixtures.sim.layers.service.serving import service_config
 from orchestrator.config import NodeSection
-from orchestrator.config.load import apply_service_defaults
+from orchestrator.subjects.service.validate import with_defaults as apply_service_defaults
 
 
 def voted(*, fencing=False, **resource):

@@ -15,7 +15,7 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.as_found import as_found_findings
 from orchestrator.run.journal import Journal
 from orchestrator.run.progress_listener import SilentProgressListener
-from orchestrator.run.wipe import disks_to_wipe, wipe_disks
+from orchestrator.subjects.growth.wipe import disks_to_wipe, wipe_disks
 from states.model.mount_point import MountPointFiles, system_folder_problems
 from tests.sim.routine_work_support import ONE, OTHER, V9, V84, on_a_service, refused
 

@@ -18,8 +18,8 @@ from fixtures.sim.transport import SimTransport
 from orchestrator.cli.impatient_look import KNOWN_OFF_SECONDS, ImpatientLook, _ImpatientRunner
 from orchestrator.config.supervise import SuperviseSection
 from orchestrator.node.look_at_all import look_at_all_nodes
-from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.remote_command import Command
+from orchestrator.subjects.service.run_health_checks import add_health_check_results
 from orchestrator.subjects.service.section import CheckSection
 from orchestrator.supervisor.lead import LATE_LEADER_SECONDS
 from states.health.assessment import Assessment

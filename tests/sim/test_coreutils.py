@@ -15,7 +15,7 @@ from attrs import define, field
 from fixtures.sim.coreutils.firewall import NftChain, Packet
 from fixtures.sim.machine import Finished, Machine, Module
 from fixtures.sim.on_nodes.tools import TOOLS as ON_NODES_TOOLS
-from orchestrator.subjects.firewall.parse import firewall_state_of_port
+from orchestrator.firewall.parse import firewall_state_of_port
 from states.model.state_enums import Layer
 
 LINES = "".join(f"line {number}\n" for number in range(1, 16))

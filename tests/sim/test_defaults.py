@@ -8,8 +8,8 @@ from attrs import evolve
 from fixtures.sim.layers.service.serving import ServiceStack, file_server_config
 from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.routine_work import with_keys
-from orchestrator.config.safe_defaults import apply_safe_defaults
 from orchestrator.config.tolerated_mistakes import SAMPLE_BACKUP_PASSWORD
+from orchestrator.subjects.adoption.validate import with_defaults as apply_safe_defaults
 from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.shares.section import ShareSection
 from tests.sim.jobs_support import Pair

@@ -15,12 +15,12 @@ from fixtures.sim.scratch import scratch
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
 from orchestrator.config import Config
-from orchestrator.config.stack_sections import FenceSection
 from orchestrator.errors import OrchestrateError, RefusedError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal, read_records
 from orchestrator.run.progress_listener import SilentProgressListener
+from orchestrator.subjects.fencing.section import FenceSection
 from orchestrator.subjects.splitbrain.power_cycle import VictimPowerCycler, recovery_with_hung_victim
 from states.model.consent import Consent
 from states.model.facts import ClusterFacts

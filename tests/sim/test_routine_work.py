@@ -31,10 +31,10 @@ from fixtures.sim.routine_work import (
 from fixtures.sim.runs import KILLED, Life, Moment, Said
 from orchestrator.config.service_move_goal import goals_to_restart_node
 from orchestrator.drbd.files import render_resource_file
+from states.health.cluster_findings import find_differences
 from states.model.facts import DrbdGeneration
 from states.model.state_enums import Direction
 from states.planning.plan import build_plan
-from states.subjects.drift.problems import drift_problems
 from states.subjects.upgrade.plan import next_node_to_upgrade
 from tests.sim.routine_work_support import ONE, OTHER, V9, V84, judged, on_a_service, refused
 from tests.sim.service_support import client
@@ -217,10 +217,10 @@ def test_room_that_both_disks_have_is_offered_and_used_only_if_cluster_toml_says
         await scene.brought_up()
         goal, spare = scene.world.config.build_goal(Direction.UP), scene.world.drbd.volumes[0].spare_kib
         spare[0] = 30 * MIB
-        assert drift_problems(goal, (await scene.up()).facts) == ()
+        assert find_differences(goal, (await scene.up()).facts) == ()
         spare[1] = 24 * MIB
         said = await scene.up()
-        (remark,) = drift_problems(goal, said.facts)
+        (remark,) = find_differences(goal, said.facts)
         assert (said.sent, 'write size = "60M" in [resource.r0]' in str(remark.advice)) == ((), True)
         edit(scene, size="60M")
         assert (await scene.operator.go(evolve(scene.world.config.build_goal(Direction.UP), unasked=True))).sent == ()

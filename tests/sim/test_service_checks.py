@@ -10,7 +10,7 @@ from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.health_checks import Clients
 from fixtures.sim.layers.service.serving import UNITS, service_config
 from orchestrator.config.supervise import SuperviseSection
-from orchestrator.node.run_health_checks import add_health_check_results
+from orchestrator.subjects.service.run_health_checks import add_health_check_results
 from orchestrator.subjects.service.section import CheckSection
 from states.health.service_status import service_statuses
 from states.model.service_checks import failed_check_advice

@@ -14,10 +14,10 @@ from fixtures.sim.layers.stage import WHERE, Scene, play, stack_config
 from fixtures.sim.seeds import NAMES
 from fixtures.sim.transport import SimTransport
 from orchestrator.config import Config
-from orchestrator.config.stack_sections import FenceSection
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import intents_without_outcome, read_records
+from orchestrator.subjects.fencing.section import FenceSection
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from states.model.goal import RefusalKind
 from states.model.state_enums import Direction

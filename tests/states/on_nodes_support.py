@@ -5,15 +5,15 @@ from __future__ import annotations
 from attrs import evolve
 
 from fixtures.situations import NAMES, situations
+from states.model.copy_age import ticket_words
 from states.model.facts import NodeFacts
 from states.model.goal import RunLedger
+from states.model.installation import Installation, NodeLogin
 from states.model.state_enums import ConnectionState, DiskState, Node, Role
 from states.planning.plan import build_plan
 from states.planning.repair.limits import RepairHistory
 from states.planning.repair.plan import RepairPolicies
 from states.subjects.fencing.agents import AGENTS
-from states.subjects.fencing.tickets import ticket_words
-from states.subjects.installation.facts import Installation, NodeLogin
 from states.watch.supervisor_decision import decide_alarms_and_repair
 
 ONE, OTHER = NAMES

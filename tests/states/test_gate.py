@@ -7,6 +7,7 @@ from attrs import evolve
 from transitions.core import Condition
 
 from fixtures.situations import NAMES, situations
+from states.diagnosis.failed_step import StepFailed
 from states.machines import degraded
 from states.machines.all_tables import MACHINE_OF_ROW
 from states.model.goal import ReadySteps, RunLedger, RunState, Step, Waiting
@@ -17,7 +18,6 @@ from states.planning.decide import decide
 from states.planning.plan import build_plan
 from states.planning.step_safety_gate import admit_steps, refuse_if_rule_violated
 from states.subjects.fencing.steps import FENCE_PEER
-from states.subjects.symptoms.failed_step import StepFailed
 
 CASES = {each.name: each for each in situations()}
 

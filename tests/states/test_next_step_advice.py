@@ -28,8 +28,8 @@ from states.model.remedy import (
 )
 from states.model.state_enums import ConnectionState, Direction, Node, Role
 from states.model.supervisor_status import SupervisorIdentity
+from states.model.verify_record import VerifyResult
 from states.planning.next_step_advice import next_step
-from states.subjects.verify.rules import VerifyResult
 from tests.support.stack_cluster import FENCED, PLAIN, SERVICE, facts_of, loaded
 
 NOBODY = """

@@ -13,6 +13,7 @@ from states.health.what_if import Forecaster
 from states.machines import resource
 from states.model.arbiter import BY_HAND
 from states.model.goal import RunLedger, Step
+from states.model.installation import Installation, Installed
 from states.model.problem import Problem
 from states.model.remedy import UP, Advice
 from states.model.running_config import KernelSettings, RecordsOnNode
@@ -22,8 +23,7 @@ from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.repair.plan import FLAPPING, RepairPolicies
 from states.rules.invariants import find_step_violation
-from states.subjects.installation.facts import Installation, Installed
-from states.subjects.installation.leadership import is_lead_free, leader_to_replace, supervisor_status_of_nodes
+from states.watch.leadership import is_lead_free, leader_to_replace, supervisor_status_of_nodes
 from states.watch.look_ahead import outdates_look, standby_after_loss
 from states.watch.supervisor_decision import REPAIR_FAILED
 from tests.states.on_nodes_support import (

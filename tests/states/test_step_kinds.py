@@ -10,9 +10,9 @@ from orchestrator.node.steps import CALLS
 from states.machines.all_tables import JOBS, MACHINE_OF_ROW, MACHINES, STEP_KINDS
 from states.model.goal import Step
 from states.model.step_definition import StepKind
-from states.model.step_kinds import Action
+from states.model.step_kinds import Action, NamedDisk
 from states.rules.invariants import RULES
-from states.subjects.growth.steps import ENLARGE_DISK, TABLE, WIPE, NamedDisk, NewSize, Size
+from states.subjects.growth.steps import ENLARGE_DISK, TABLE, WIPE, NewSize, Size
 from states.subjects.splitbrain.steps import SAVE
 
 

@@ -8,8 +8,8 @@ import pytest
 from attrs import asdict, evolve
 
 from orchestrator.config.supervise import SuperviseSection, supervise_problems
-from states.subjects.verify.record import DAY_SECONDS, VerifyRecord, VerifySchedule, parse_verify_record
-from states.subjects.verify.rules import VerifyResult
+from states.model.verify_record import VerifyRecord, VerifyResult, parse_verify_record
+from states.subjects.verify.schedule import DAY_SECONDS, VerifySchedule
 
 BEGIN = 20000 * DAY_SECONDS
 

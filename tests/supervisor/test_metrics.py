@@ -17,8 +17,8 @@ from orchestrator.supervisor.listeners.metrics import COUNTERS, GAUGES, MetricsL
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.running_config import RecordsOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Role
+from states.model.verify_record import VerifyResult
 from states.subjects.smart.facts import Array, Disk, NodeDisks, Smart
-from states.subjects.verify.rules import VerifyResult
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad, StateMachineStatus
 from states.watch.resync_stall import ResyncProgress
 from tests.supervisor.pictures import AWAY, SPLIT, START, cluster, snapshot

@@ -16,7 +16,7 @@ import trio.testing
 from attrs import evolve
 
 from fixtures.sim.on_nodes.stack import on_nodes_config
-from orchestrator.supervisor import service_checker
+from orchestrator.subjects.service import checker as service_checker
 from orchestrator.transport import CommandExited
 from states.model.service_checks import CheckOutcome, CheckReply, CheckRound
 from tests.states.on_nodes_support import GOAL, SERVING

@@ -10,7 +10,7 @@ from attrs import evolve
 from fixtures.layer_facts import example_layer_fact
 from fixtures.situations import NAMES, pair
 from orchestrator.config import Config, load
-from orchestrator.config.safe_defaults import without_defaults
+from orchestrator.subjects.adoption.validate import without_defaults
 from states.model.facts import ClusterFacts, OperationClaimFact
 from states.model.goal import Goal
 from states.model.state_enums import Direction, Layer, Node, Role

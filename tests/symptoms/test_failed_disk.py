@@ -2,10 +2,10 @@
 
 import pytest
 
+from states.diagnosis.failed_step import task_after_failure
 from states.model.goal import Step
 from states.model.remedy import ManualTaskKind
 from states.model.step_kinds import Action
-from states.subjects.symptoms.failed_step import task_after_failure
 
 
 @pytest.mark.parametrize(

@@ -7,10 +7,10 @@ from pathlib import Path
 
 from fixtures.situations import Situation, situations
 from orchestrator.config import ClusterSection, Config, NodeSection, ResourceSection
+from orchestrator.subjects.splitbrain.page import split_brains_to_json
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot
-from orchestrator.web.cluster_json import cluster_list_row, cluster_page_sections
-from orchestrator.web.split_brain_json import WallAndMonotonicTime, split_brains_to_json
+from orchestrator.web.cluster_json import WallAndMonotonicTime, cluster_list_row, cluster_page_sections
 from states.health.assessment import Assessment
 from states.machines.resource import classify_pair, worst_pair
 from states.model.goal import RunLedger

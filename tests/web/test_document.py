@@ -12,9 +12,9 @@ import pytest
 
 from fixtures.situations import Situation
 from orchestrator.config import ClusterSection, Config
+from orchestrator.subjects.splitbrain.page import split_brains_to_json
 from orchestrator.supervisor.listeners.metrics import MetricsListener, SnapshotBoard
-from orchestrator.web.cluster_json import cluster_page_sections, command_with_config_path
-from orchestrator.web.split_brain_json import WallAndMonotonicTime, split_brains_to_json
+from orchestrator.web.cluster_json import WallAndMonotonicTime, cluster_page_sections, command_with_config_path
 from orchestrator.web.state_diagram_layout import state_diagrams_json
 from states.machines.state_tracker import TABLES
 from states.model.facts import ClusterFacts

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 
 from orchestrator.subjects.witness.files import admit_script, authorized_lines
-from states.subjects.installation.facts import NodeLogin
+from states.model.installation import NodeLogin
 
 LOGINS = [NodeLogin(name, "root", (), 22, "", f"ssh-ed25519 AAAA{name}") for name in ("one", "two")]
 

@@ -8,8 +8,8 @@ from orchestrator.config.digest import config_digest
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.witness.driver import witness_facts
 from orchestrator.subjects.witness.files import guard_digest
-from states.subjects.installation.facts import Installed
-from states.subjects.witness.facts import NO_WITNESS, GuardFacts, RoundOutcome, WatchdogKind
+from states.model.installation import Installed
+from states.model.witness import NO_WITNESS, GuardFacts, RoundOutcome, WatchdogKind
 from tests.installation.settings_support import GFS2, NODES, SERVICE, on_a_node, written
 from tests.witness.config_support import SECTION, WITNESSED, loaded
 

@@ -10,15 +10,10 @@ from states.health.take_over_readiness import lost_node_and_successor
 from states.health.what_if import Forecaster
 from states.model.facts import LayerFact
 from states.model.goal import RunLedger, Step
+from states.model.installation import Installed
 from states.model.running_config import KernelSettings
 from states.model.state_enums import ConnectionState, DiskState, Layer, Role
-from states.planning.lost_node_advice import advice_for_lost_node
-from states.planning.plan import build_plan
-from states.planning.repair.plan import RepairPolicies
-from states.rules.invariants import find_step_violation
-from states.subjects.installation.facts import Installed
-from states.subjects.witness.arbiter import WITNESS
-from states.subjects.witness.facts import (
+from states.model.witness import (
     NO_WITNESS,
     GuardFacts,
     RoundOutcome,
@@ -28,6 +23,11 @@ from states.subjects.witness.facts import (
     WitnessOnNode,
     winners_wait_seconds,
 )
+from states.planning.lost_node_advice import advice_for_lost_node
+from states.planning.plan import build_plan
+from states.planning.repair.plan import RepairPolicies
+from states.rules.invariants import find_step_violation
+from states.subjects.witness.arbiter import WITNESS
 from states.subjects.witness.steps import Round
 from tests.states import on_nodes_support
 from tests.states.on_nodes_support import ONE, OTHER, SERVING, bare, changed, installed, lost, with_tickets

@@ -11,7 +11,7 @@ import pytest
 from orchestrator.subjects.fencing.files import fence_script
 from orchestrator.subjects.witness import guard
 from orchestrator.subjects.witness.driver import witness_facts
-from states.subjects.witness.facts import WitnessFault
+from states.model.witness import WitnessFault
 from tests.fencing.fence_script_for_service_support import Service
 from tests.fencing.fence_script_support import VICTIM, until, uptime
 from tests.witness.config_support import WITNESSED, loaded

@@ -14,7 +14,7 @@ from orchestrator.subjects.witness import watchdog
 from orchestrator.subjects.witness.driver import witness_facts
 from orchestrator.subjects.witness.guard import WatchdogSwitch
 from orchestrator.subjects.witness.watchdog import SOFTDOG, WDIOF_ALARMONLY, Watchdog
-from states.subjects.witness.facts import WatchdogLimit
+from states.model.witness import WatchdogLimit
 from tests.witness.config_support import WITNESSED, loaded
 
 

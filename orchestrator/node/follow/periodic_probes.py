@@ -12,9 +12,7 @@ from collections.abc import Iterator
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.subjects.ctdb.files import smbd_watch_script
-from orchestrator.subjects.service.parse import HUNG_SECONDS
-from orchestrator.subjects.service.steps import NONE
+from orchestrator.subjects import exported_by_subjects
 from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from states.model.fullness import ROOM_STEP_PERCENT, UNUSABLE_ON_GFS2_KIB
 
@@ -42,9 +40,8 @@ def probes_for_node(config: Config, node: str) -> tuple[PeriodicProbe, ...]:
     """All probes of one node."""
     if node not in config.storage_nodes:
         return ()
-    found = [*_probes_of_services(config, node), *_probes_of_shared_file_systems(config, node)]
-    if config.has_gfs2 and config.share and not config.cluster.uses_cman:
-        found.append(PeriodicProbe("smbd", smbd_watch_script(), "restless_smbd", 5))
+    found = [one for probes in exported_by_subjects("follow", "periodic_probes") for one in probes(config, node)]
+    found += _probes_of_shared_file_systems(config, node)
     if any(
         one.on_no_quorum or one.fencing != "dont-care" or one.as_found
         for one in map(config.wanted_resource_state, config.resource)
@@ -58,12 +55,14 @@ def room_probes_for_node(config: Config, node: str) -> tuple[PeriodicProbe, ...]
     return tuple(one for one in probes_for_node(config, node) if one.name.startswith("room-"))
 
 
-def _script(*call: str) -> str:
+def sign_script(*call: str) -> str:
+    """A script that calls one function of `look_signs.sh`."""
     return f"{SERVICE_FUNCTIONS}\n{shlex.join(call)}"
 
 
-def _room_probe(name: str, mount: str, inputs: str, *unusable_kib: str) -> PeriodicProbe:
-    return PeriodicProbe(name, _script("room_sign", mount, str(ROOM_STEP_PERCENT), *unusable_kib), inputs, 5)
+def room_probe(name: str, mount: str, inputs: str, *unusable_kib: str) -> PeriodicProbe:
+    """The probe that notices a change of the free space of a mount."""
+    return PeriodicProbe(name, sign_script("room_sign", mount, str(ROOM_STEP_PERCENT), *unusable_kib), inputs, 5)
 
 
 def _probes_of_shared_file_systems(config: Config, node: str) -> Iterator[PeriodicProbe]:
@@ -71,19 +70,7 @@ def _probes_of_shared_file_systems(config: Config, node: str) -> Iterator[Period
         resources = (one.resource, *(disk.partition("/")[0] for disk in config.further_disks(name)))
         minors = {str(volume.minor) for each in resources for volume in config.resource_placement(each, node).volumes}
         inputs = " ".join(("recent_write_of_either_node", *sorted(minors)))
-        yield _room_probe(f"room-of-{name}", one.mount, inputs, str(UNUSABLE_ON_GFS2_KIB))
-
-
-def _probes_of_services(config: Config, node: str) -> Iterator[PeriodicProbe]:
-    for number, one in enumerate(config.service.values()):
-        if one.mount:
-            minor = config.minor_of(one.resource, node)
-            writable = _script("writable_sign", one.mount, str(HUNG_SECONDS))
-            yield PeriodicProbe(f"writable-{number}", writable, f"end_of_writes {minor}", 5)
-            yield _room_probe(f"room-{number}", one.mount, f"any_write {minor}")
-        if one.address:
-            link = _script("link_sign", one.address.partition("/")[0], one.interface or NONE)
-            yield PeriodicProbe(f"link-{number}", link, "any_link", 5)
+        yield room_probe(f"room-of-{name}", one.mount, inputs, str(UNUSABLE_ON_GFS2_KIB))
 
 
 def service_mount_points(config: Config) -> tuple[str, ...]:

@@ -7,7 +7,6 @@ cluster.toml names the key.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from ipaddress import ip_address, ip_interface
 from pathlib import PurePosixPath
 
@@ -15,22 +14,19 @@ from attrs import evolve
 
 from orchestrator.config import Config
 from orchestrator.config.assumed_default import AssumedDefault, Safeguard
-from orchestrator.config.safe_defaults import without_defaults
-from orchestrator.config.sections import FREEZE, replication_address
+from orchestrator.config.sections import replication_address
 from orchestrator.drbd.definitions.compare_with_config import KEYS, SECRET, VERIFY_ALG
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.subjects.adoption.in_force import NodeInForce, NodesInForce, ResourceInForce, endpoints_of
-from orchestrator.subjects.exports.section import ONLY_NFS4_LINE, SUBTREE_CHECK, checks_subtree, parse_exports
+from orchestrator.subjects.adoption.validate import without_defaults
+from orchestrator.subjects.exports.section import ONLY_NFS4_LINE, checks_subtree, parse_exports
 from orchestrator.subjects.shares.section import USUAL_ADMINS
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, parse_ini_sections
-from orchestrator.text.write_toml import toml_key
 from states.model.facts import DrbdGeneration
 from states.model.goal import Refused
-from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import APPLY_CONFIG, UP, advise_edit
+from states.model.remedy import UP, advise_edit
 
-DEFAULT_NOT_IN_FORCE = ProblemKind("default-not-in-force", Severity.NOTICE)
 USUAL_VERIFY_ALG = "crc32c"
 
 
@@ -61,40 +57,6 @@ def _runs_without(config: Config, default: AssumedDefault, node: NodeInForce) ->
             return any(path == folder and not checks_subtree(options) for path, options in parse_exports(node.exports))
         case Safeguard.ONLY_NFS4:
             return any(parse_exports(node.exports)) and ONLY_NFS4_LINE not in node.nfs_settings
-
-
-def kept_default_problems(config: Config) -> Iterator[Problem]:
-    """Yield a note for each default that the pair runs without, with the line that decides it."""
-    for one in config.kept:
-        what, words = _describe(one)
-        advice = advise_edit(words, APPLY_CONFIG)
-        yield Problem(DEFAULT_NOT_IN_FORCE, config.path.name, what, "`up` leaves a running pair so", advice)
-
-
-def _describe(default: AssumedDefault) -> tuple[str, str]:
-    """How the pair differs from a new one, and what to write."""
-    name = default.name
-    match default.safeguard:
-        case Safeguard.COMMON_LOCKS:
-            return "the two Sambas lack common locks", 'write clustering = "ctdb" into [samba], or "plain" to stay so'
-        case Safeguard.FOLDER | Safeguard.FOLDER_AND_RIGHTS:
-            what = f"the share {name} serves the whole file system, not the folder of its name"
-            return what, f'write path = "." into [share.{toml_key(name)}], so that a new pair would do the same'
-        case Safeguard.ADMINS:
-            words = f'write admins = ["{USUAL_ADMINS}"] into [samba], or [] to stay so'
-            return "any writer can lock all others out of a share without administrators", words
-        case Safeguard.FENCING:
-            words = f'write fencing = "{FREEZE}" into [resource.{toml_key(name)}], or "dont-care" to stay so'
-            return f"a node that is cut off goes on writing to {name}", words
-        case Safeguard.SUBTREE_CHECK:
-            words = (
-                f'add "{SUBTREE_CHECK}" to `options` of [export.{toml_key(name)}] while its clients have no file open, '
-                f'or "no_{SUBTREE_CHECK}" to stay so'
-            )
-            return f"the clients of the export {name} can reach the rest of its file system", words
-        case Safeguard.ONLY_NFS4:
-            words = "write version3 = false into [nfs] when all clients use NFS 4, or true to stay so"
-            return "NFS 3 is served, whose clients can crash a node while they wait for locks", words
 
 
 def with_connection_defaults(config: Config, nodes: NodesInForce, new_secret: str) -> Config:

@@ -31,7 +31,7 @@ from states.rules.jobs import seen_job
 from states.subjects.backup.record import JobOnNode
 from states.subjects.backup.restore import RestoreTarget, is_restored, refuse_restore, refuse_unfit_targets
 from states.subjects.backup.table import REBUILD, Rebuild, rebuild_state
-from states.subjects.installation.leadership import supervisor_status_of_nodes
+from states.watch.leadership import supervisor_status_of_nodes
 
 POLL_SECONDS = 2.0
 SILENT_POLLS = 30

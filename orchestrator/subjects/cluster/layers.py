@@ -80,7 +80,8 @@ def corosync_and_dlm_programs(config: Config, node: str) -> tuple[str, ...]:
     return ("corosync", "dlm_controld") if node in config.storage_nodes else ("corosync",)
 
 
-CLUSTER = Subject(
+SUBJECT = Subject(
+    hung_since=parse.uptime_when_locks_hung,
     layers={
         "authkey": LayerDriver(
             fact_reader(parse.corosync_authkey_state, version=parse.authkey_digest), write_authkey_argv

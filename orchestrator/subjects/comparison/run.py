@@ -19,11 +19,10 @@ from orchestrator.config import Config
 from orchestrator.node_call import ask_each, printed_by, run_program
 from orchestrator.render import print_findings
 from orchestrator.subjects.comparison.parse import parse_node_setup
-from orchestrator.subjects.service.section import full_systemd_unit_name
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
 from orchestrator.transport import CommandExited, Transport
-from states.model.distributions import all_unit_names
+from states.model.distributions import all_unit_names, full_systemd_unit_name
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, worst_first
 from states.model.state_enums import Layer, Role

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from orchestrator.config import Config, replication_address
 from orchestrator.layers.node_file import NodeFile
+from orchestrator.subjects.ctdb.follow import WATCH_FUNCTIONS
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -24,7 +25,6 @@ INTERFACE_OPTIONS = f"""\
 # ctdb_killtcp would hold an address back for five seconds. 08.orchestrate has the new node reset the connections.
 kill_tcp_connections() {{ :; }}
 """
-WATCH_FUNCTIONS = ("subjects/samba/answers.sh", "subjects/ctdb/held_addresses.sh")
 LONGEST_LEADER_TIMEOUT_SECONDS = 10
 """Clients wait that long if only the leader's ctdb is killed."""
 WHY_NOT_REALTIME = (
@@ -90,12 +90,6 @@ def render_event_script(config: Config) -> str:
     functions = read_scripts("node/load.sh", *WATCH_FUNCTIONS, *own)
     ours = f"set_our_tunables() {{ set_tunables {tunables}; }}"
     return join_nonempty_lines("#!/bin/sh", f"# {GENERATED_FILE_NOTICE}", functions, ours, 'handle_event "$@"')
-
-
-def smbd_watch_script() -> str:
-    """A script whose sign changes when smbd may hang, an address has moved, or a node is cut off from its clients."""
-    signs = ("sign=$(held_addresses; cut_off_nodes)", '! smbd_is_suspect || sign="$sign suspect"')
-    return "\n".join((read_scripts(*WATCH_FUNCTIONS), *signs))
 
 
 def runs_ctdb(config: Config, node: str) -> bool:

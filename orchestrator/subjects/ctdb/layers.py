@@ -70,7 +70,7 @@ def _look_calls(expected: ExpectedStack) -> Iterator[Call]:
         yield ("look_addresses",)
 
 
-CTDB = Subject(
+SUBJECT = Subject(
     layers={
         "ctdb": LayerDriver(
             fact_reader(parse.ctdb_state, plain_users=parse.count_plain_users, program=parse.ctdb_version),

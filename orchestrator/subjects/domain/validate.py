@@ -20,7 +20,7 @@ FEWEST_IDS = 2000
 """The RIDs of ordinary users begin above 1000."""
 
 
-def domain_problems(config: Config) -> Iterator[str]:
+def mistakes(config: Config) -> Iterator[str]:
     """Yield the mistakes in [domain], each as `key: what was expected`."""
     section = config.domain
     if section == DomainSection():

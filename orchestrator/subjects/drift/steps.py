@@ -12,6 +12,7 @@ from states.model.running_config import (
     SERVICE_PART_KINDS,
     TIE_BREAKER_SETTING,
     RecordsOnNode,
+    Retirement,
     ServiceRecord,
 )
 from states.subjects.drift import steps as kinds
@@ -51,7 +52,7 @@ def _note_guards(out: OutgoingStep) -> list[str]:
 
 
 def _retire(out: OutgoingStep) -> list[str]:
-    given = out.step.arguments(kinds.Retirement)
+    given = out.step.arguments(Retirement)
     stops = _service_stop_commands(given.stops, out.node, given.record)
     return ["retire", out.step.resource, format_service_record(given.record), "\n".join(stops)]
 

@@ -31,19 +31,19 @@ from orchestrator.logs import open_log
 from orchestrator.node.lease import own_boot_id
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.records import drill_to_json
-from orchestrator.node.run_health_checks import add_health_check_results
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.job_records import require_no_job
 from orchestrator.subjects.comparison.run import warn_of_differences
 from orchestrator.subjects.drill.job import DrillBrokenOffError, DrillJob
+from orchestrator.subjects.service.run_health_checks import add_health_check_results
 from states.diagnosis.formatting import join_with_and
+from states.health.last_tests import last_drill
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused
 from states.model.job import JobKind
 from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.state_enums import Direction
-from states.subjects.drill.last import last_drill
 from states.subjects.drill.plan import DrillPlan, plan_drill, plan_rest_of_drill, refuse_drill
 from states.subjects.drill.table import Victim
 

@@ -36,7 +36,7 @@ def mistakes(config: Config) -> Iterator[str]:
     yield from _clashes(config)
 
 
-def export_warnings(config: Config) -> Iterator[str]:
+def warnings(config: Config) -> Iterator[str]:
     """Yield a warning for each client that looks like a mistyped address and would be read as a host name. exportfs
     skips a name that it cannot resolve, and still succeeds."""
     for name, export in config.export.items():

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator
 from typing import Annotated
 
 from attrs import field, frozen
@@ -11,16 +9,10 @@ from attrs import field, frozen
 from orchestrator.text.durations import SECONDS
 from orchestrator.text.number_range import Range
 
-CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
-"""What no line of text has; a tab may be."""
-OPTION = re.compile(r"[A-Za-z][A-Za-z0-9_-]*")
-MODES = ("agent", "manual")
-ACTIONS = ("off", "reboot")
 LONGEST_TRY_SECONDS = 300
 AROUND_A_TRY_SECONDS = 25.0
 """What the handler adds to a try: it reads the agent's metadata, kills an agent that does not end, and waits for the node
 to fall silent."""
-MOST_DEVICES = 8
 
 _SHARED_DISK = "only blocks shared storage, and DRBD writes to the node's own disks"
 AGENTS_WITHOUT_POWER_OFF = {
@@ -108,8 +100,8 @@ class FenceSection:
         if self.method != "agent":
             return ""
         if self.agent in AGENTS_WITHOUT_POWER_OFF:
-            return _cuts_no_power_message(self.agent)
-        return CYCLE if self.action == "reboot" and _uses_cycle_method(self.options) else ""
+            return cuts_no_power_message(self.agent)
+        return CYCLE if self.action == "reboot" and uses_cycle_method(self.options) else ""
 
     @property
     def is_automatic(self) -> bool:
@@ -131,80 +123,9 @@ class FenceSection:
 CYCLE = 'with method = "cycle", an agent may report success before the power is gone'
 
 
-def _cuts_no_power_message(agent: str) -> str:
+def cuts_no_power_message(agent: str) -> str:
     return f"{agent} cuts no power: it {AGENTS_WITHOUT_POWER_OFF[agent]}"
 
 
-def _uses_cycle_method(options: dict[str, str]) -> bool:
+def uses_cycle_method(options: dict[str, str]) -> bool:
     return options.get("method", "").strip().lower() == "cycle"
-
-
-def fence_problems(node: str, fence: FenceSection | None, *, uses_cman: bool) -> Iterator[str]:
-    """What is wrong in one [node.NAME.fence], each as `key: what was expected`."""
-    if fence is None:
-        return
-    at = f"node.{node}.fence"
-    if fence.agent == "fence_manual":
-        yield (
-            f'{at}.agent: fence_manual does not exist since cluster 3 (Fedora 14, RHEL 6). Write method = "manual". '
-            f"After you have switched {node} off, confirm that with `orchestrate fence-ack {node}`"
-        )
-    if fence.method not in MODES:
-        yield f"{at}.method: agent or manual was expected, found {fence.method!r}"
-    if fence.action not in ACTIONS:
-        yield f"{at}.action: off or reboot was expected, found {fence.action!r}"
-    for name, device in fence.configured_devices.items():
-        yield from _device_problems(node, name, device, needs_agent=fence.method == "agent")
-    if not fence.device:
-        return
-    if not fence.agent and (fence.options or fence.timeout):
-        yield f"{at}.agent: options and timeout of this section need an agent. Each device has its own"
-    if uses_cman:
-        yield f"{at}.device: profile rhcs has one agent for each node"
-    if len(fence.device) > MOST_DEVICES:
-        yield f"{at}.device: at most {MOST_DEVICES} devices were expected, found {len(fence.device)}"
-    yield from unsafe_agent_problems(node, fence)
-
-
-def _device_key_path(node: str, device: str) -> str:
-    return f"node.{node}.fence.device.{device}" if device else f"node.{node}.fence"
-
-
-def _device_problems(node: str, name: str, device: FenceDeviceSection, *, needs_agent: bool) -> Iterator[str]:
-    at = _device_key_path(node, name)
-    if name and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,29}", name):
-        yield f"{at}: a name of at most 30 letters a to z, digits, _ and - was expected"
-    if needs_agent and not re.fullmatch(r"fence_[a-z0-9_]+", device.agent):
-        yield f"{at}.agent: a program like fence_ipmilan was expected, found {device.agent!r}"
-    if "action" in device.options:
-        yield f"{at}.options.action: write it as node.{node}.fence.action"
-    yield from (
-        f"{at}.options.{key}: remove it, because orchestrate sets it"
-        for key in ("name", "agent")
-        if key in device.options
-    )
-    yield from (
-        f"{at}.options.{key}: a name and one line of text were expected"
-        for key, value in device.options.items()
-        if not OPTION.fullmatch(key) or CONTROL.search(value)
-    )
-
-
-def unsafe_agent_problems(node: str, fence: FenceSection | None) -> Iterator[str]:
-    """Yield the agents and options that are refused, in the form of `fence_problems`. Earlier releases accepted them. A
-    file with a single agent for the node is still read, because its owner needs `status` and `up`."""
-    for name, device in fence.configured_devices.items() if fence is not None and fence.method == "agent" else ():
-        at = _device_key_path(node, name)
-        if device.agent in AGENTS_WITHOUT_POWER_OFF:
-            yield (
-                f"{at}.agent: {_cuts_no_power_message(device.agent)}. Name an agent for the node's BMC, power strip or "
-                'hypervisor, or write method = "manual"'
-            )
-        if _uses_cycle_method(device.options):
-            yield f"{at}.options.method: {CYCLE}. Remove this option"
-        yield from (
-            f"{at}.options.{key}: only Pacemaker reads this option. Remove it, and write the outlet or virtual machine "
-            f'of {node} as plug = "..." if the agent needs one'
-            for key in device.options
-            if key.startswith("pcmk_")
-        )

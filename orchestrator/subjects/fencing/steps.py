@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from orchestrator.config.sections import floating_ip_of_resource
 from orchestrator.drbd.step_call import OutgoingStep, StepCall, pair_call
+from states.model.copy_age import Ticket
 from states.model.quorum import has_quorum_and_peer_io_fails
 from states.model.state_enums import Role
 from states.subjects.fencing import steps as kinds
@@ -42,7 +43,7 @@ CALLS = {
             "give_ticket",
             *out.device,
             str(out.link.identifiers or "-"),
-            out.step.arguments(kinds.Ticket).words,
+            out.step.arguments(Ticket).words,
         ]
     ),
     kinds.ASK_POWER: StepCall(lambda out: ["ask_power", out.step.victim], asks_agent=True),

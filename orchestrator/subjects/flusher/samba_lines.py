@@ -5,8 +5,7 @@ from __future__ import annotations
 from orchestrator.config import Config
 from orchestrator.subjects.flusher.on_node import settings
 from orchestrator.subjects.flusher.on_node.reports import AUDITED_OPERATIONS, MARK, OPERATIONS, UNFLUSHED, UNPROVEN
-from orchestrator.subjects.shares.section import ShareSection
-from orchestrator.subjects.shares.validate import option_id
+from orchestrator.subjects.shares.section import ShareSection, option_id
 
 
 def takes_modules(config: Config) -> bool:

@@ -50,7 +50,7 @@ def _make_volume_layer_driver(kind: str) -> LayerDriver:
     return LayerDriver(parse.volume_layer_fact, step, step, scripts=scripts)
 
 
-GFS2 = Subject(
+SUBJECT = Subject(
     layers={
         "lvmlockd": make_systemd_layer_driver(
             debian_unit_of("lvmlockd"), call("start_lvmlockd"), call("stop_lvmlockd")

@@ -4,37 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from orchestrator.config import Config
 from orchestrator.config.mount_options import mount_options, needs_write_through
-from orchestrator.config.stack_sections import lvm_size_in_bytes
-from orchestrator.layers.layer_driver_types import Call, DrbdDisk, ExpectedStack, ExpectedVolume, LayerStep
+from orchestrator.layers.layer_driver_types import (
+    Call,
+    ExpectedStack,
+    ExpectedVolume,
+    LayerStep,
+    drbd_disks_on,
+    expected_volume,
+)
 from states.model.step_kinds import Action
 
 MIN_ADDED_JOURNAL_MIB = 32
 """MiB. For a smaller journal gfs2_jadd says "bad journal size", although mkfs.gfs2 accepts 8."""
-
-
-def expected_volume(config: Config, name: str, node: str, possible: tuple[DrbdDisk, ...]) -> ExpectedVolume:
-    """One file system as it has to be on a node. `possible`: see `drbd_disks_on`."""
-    section = config.filesystem[name]
-    vg, lv = config.lvm_group_and_volume(name)
-    minor, disk = config.minor_of(section.resource, node), config.backing_disk_of(section.resource, node)
-    size = lvm_size_in_bytes(section.size) or 0
-    named = {one.removesuffix("/0") for one in config.further_disks(name)}
-    further = tuple(one for one in possible if one.name in named)
-    table = f"{config.cluster.name}:{name}"
-    return ExpectedVolume(
-        name, vg, lv, section.mount, minor, disk, table, size, further, possible, config.grows_with_disks
-    )
-
-
-def drbd_disks_on(config: Config, node: str) -> tuple[DrbdDisk, ...]:
-    """Return every volume of every resource, as this node has it."""
-    return tuple(
-        DrbdDisk(f"{resource}/{place.number}" if place.number else resource, place.minor, place.disk)
-        for resource in config.resource
-        for place in config.resource_placement(resource, node).volumes
-    )
 
 
 def volume_probe_argvs(expected: ExpectedStack) -> Iterator[Call]:

@@ -14,10 +14,10 @@ from orchestrator.drbd import look, steps
 from orchestrator.layers.layer_driver_types import Call, StepContext
 from orchestrator.layers.profiles import SERVICE_PROFILE, expected_stack, layer_step_argv
 from orchestrator.subjects.installation.archive import PackedFile
-from orchestrator.subjects.service.section import full_systemd_unit_name, mount_unit_name
+from orchestrator.subjects.service.section import mount_unit_name
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.model.distributions import all_unit_names
+from states.model.distributions import all_unit_names, full_systemd_unit_name
 from states.model.facts import ClusterFacts
 from states.model.goal import Step
 from states.model.profiles import NO_STACK

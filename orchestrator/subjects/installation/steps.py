@@ -11,8 +11,8 @@ from orchestrator.subjects.installation.hand_over import hand_over_files
 from orchestrator.subjects.installation.settings import settings_digest, settings_files
 from orchestrator.text.node_parts import PLACES
 from states.model.facts import NodeFacts
+from states.model.installation import NodeLogin, admission_digest
 from states.subjects.installation import steps as kinds
-from states.subjects.installation.facts import NodeLogin, admission_digest
 
 
 def owner_words(config: Config) -> str:

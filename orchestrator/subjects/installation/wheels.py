@@ -21,7 +21,7 @@ from pathlib import Path
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.installation.archive import PackedFile
-from states.subjects.installation.facts import NodePlatform
+from states.model.installation import NodePlatform
 
 LIBRARY = "cryptography"
 FOLDER = "wheels"

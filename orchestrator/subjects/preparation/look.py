@@ -11,13 +11,13 @@ from attrs import evolve
 from orchestrator.config import Config
 from orchestrator.drbd.step_call import yes_or_no
 from orchestrator.layers.profiles import expected_stack
+from orchestrator.layers.state_reader_helpers import missing_programs
 from orchestrator.node import look
 from orchestrator.node.script_runner import LOOK_TIMEOUT_SECONDS
 from orchestrator.node_call import ask_each, script_output
 from orchestrator.subjects.fencing.files import fence_agents_of_node
 from orchestrator.subjects.preparation.hardware import parse_description
 from orchestrator.subjects.preparation.section import PrepareSection
-from orchestrator.subjects.setup.parse import missing_programs
 from orchestrator.subjects.versions.validate import versioned_resource
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts

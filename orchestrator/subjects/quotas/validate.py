@@ -8,8 +8,8 @@ from orchestrator.config.sections import Config
 from orchestrator.subjects.exports.section import ExportSection
 from orchestrator.subjects.quotas.section import NO_LIMIT, QuotaSection
 from orchestrator.subjects.shares.access import lies_in
-from orchestrator.subjects.shares.section import ShareSection
-from orchestrator.subjects.shares.validate import SIZE, option_id
+from orchestrator.subjects.shares.section import ShareSection, option_id
+from orchestrator.subjects.shares.validate import SIZE
 
 
 def mistakes(config: Config) -> Iterator[str]:

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.config import Config
-from orchestrator.subjects.shares.section import BIN_NAMES, ShareSection
-from orchestrator.subjects.shares.validate import option_id
+from orchestrator.subjects.shares.section import BIN_NAMES, ShareSection, option_id
 
 NOT_KEPT = ("~$*", "~*.tmp", ".~lock.*#", "Thumbs.db", ".DS_Store")
 """Programs make and delete these all day."""

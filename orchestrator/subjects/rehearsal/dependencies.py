@@ -17,10 +17,10 @@ from orchestrator.layers.layer_driver_types import Call
 from orchestrator.subjects.rehearsal.node_calls import TrialRunner
 from orchestrator.subjects.rehearsal.trials import NETWORK, folders_down_to, ports_of_units, units_of_layers
 from orchestrator.subjects.service.health_checks import NFS_PORT, SMB_PORT
-from orchestrator.subjects.service.section import full_systemd_unit_name
 from orchestrator.text.node_records import RECORD_PATHS
 from states.diagnosis.formatting import join_with_and
-from states.subjects.rehearsal.facts import FailedTrial
+from states.model.distributions import full_systemd_unit_name
+from states.model.installation import FailedTrial
 
 Digests = dict[str, str]
 BEGAN, ENDED = "began", "ended"

@@ -16,7 +16,7 @@ from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.shares.section import STATE_FOLDER
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, Transport
-from states.subjects.rehearsal.facts import FailedTrial
+from states.model.installation import FailedTrial
 
 LIMIT_SECONDS = 20.0
 MOST_COMPARISONS, CONFIRMATIONS = 4, 2

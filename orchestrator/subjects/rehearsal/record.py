@@ -10,7 +10,7 @@ from pathlib import Path
 from attrs import astuple
 
 from orchestrator.text.sanitize import sanitize_text
-from states.subjects.rehearsal.facts import FailedTrial, Rehearsal
+from states.model.installation import FailedTrial, Rehearsal
 
 MOST_FAILURES = 4
 """With these, the line fits into the one page of memory that the file has."""

@@ -10,8 +10,8 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import run_program
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.node_records import RECORD_PATHS
+from states.diagnosis.take_over_doubts import doubt_about_next_boot, doubt_about_take_over
 from states.model.facts import ClusterFacts
-from states.subjects.rehearsal.problems import doubt_about_next_boot, doubt_about_take_over
 
 WAIT_SECONDS = 120.0
 ASK_AND_WAIT = 'true >"$0" && while [ -e "$0" ]; do sleep 1; done'

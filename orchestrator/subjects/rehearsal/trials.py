@@ -12,10 +12,9 @@ from attrs import evolve, frozen
 from orchestrator.config import Config
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.subjects.service.health_checks import NFS_PORT, PORT_OF_UNIT, SMB_PORT
-from orchestrator.subjects.service.section import full_systemd_unit_name
 from orchestrator.subjects.shares.trial import forces_root
 from orchestrator.subjects.users.settings import identity_arguments
-from states.model.distributions import UNITS, all_unit_names
+from states.model.distributions import UNITS, all_unit_names, full_systemd_unit_name
 from states.model.profiles import NO_STACK
 
 MOUNTS = ("/proc/1/mounts",)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from orchestrator.config import Config
-from orchestrator.config.stack_sections import FenceSection
 from orchestrator.layers.node_file import NodeFile
+from orchestrator.subjects.fencing.section import FenceSection
 from orchestrator.subjects.samba.files import render_samba_conf
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE, join_nonempty_lines
 from orchestrator.text.node_parts import PLACES

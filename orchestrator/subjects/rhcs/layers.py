@@ -6,10 +6,19 @@ from collections.abc import Iterator
 
 from attrs import evolve
 
-from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerDriver, LayerStep, StepCall, Subject, call
+from orchestrator.layers.layer_driver_types import (
+    Call,
+    ExpectedStack,
+    LayerDriver,
+    LayerStep,
+    Profile,
+    StepCall,
+    Subject,
+    call,
+)
 from orchestrator.layers.node_file import files_as_shell_arguments
 from orchestrator.layers.state_reader_helpers import FieldReader, StateReader, fact_reader
-from orchestrator.subjects.gfs2.layers import GFS2
+from orchestrator.subjects.gfs2.layers import SUBJECT as GFS2
 from orchestrator.subjects.gfs2.steps import volume_probe_argv
 from orchestrator.subjects.rhcs import files, parse
 from orchestrator.subjects.rhcs.cluster_conf import with_config_version
@@ -91,3 +100,8 @@ RHCS = Subject(
     programs=lambda config, _: files.rhcs_required_programs(config),
     boot_links=lambda _: (f"/etc/rc[2-5].d/S[0-9][0-9]{name}" for name in parse.BOOT_LINKS),
 )
+
+
+def own_profile(modern: Profile) -> Profile:
+    """The profile that `profile = "rhcs"` chooses."""
+    return Profile("rhcs", (RHCS,), base=modern, reboot_command=("/sbin/shutdown", "-r", "now"))

@@ -19,6 +19,7 @@ from orchestrator.layers.state_reader_helpers import (
     STARTING,
     UP,
     StateAndDetail,
+    count_smb_sessions,
     debian_unit_of,
     make_systemd_layer_driver,
 )
@@ -49,12 +50,6 @@ def smbd_state(sections: OutputSections) -> StateAndDetail:
     return UP, f"smbd runs, {'?' if count is None else count} open sessions"
 
 
-def count_smb_sessions(sections: OutputSections) -> int | None:
-    """How many clients smbd has: a count for IPv4, and one for IPv6."""
-    counts = (sections.get("sessions") or "").split()
-    return sum(map(int, counts)) if counts and all(map(str.isdecimal, counts)) else None
-
-
 def _look_calls(expected: ExpectedStack) -> Iterator[Call]:
     if not expected.moving:
         yield ("look_samba",)
@@ -75,7 +70,7 @@ def _boot_links(expected: ExpectedStack) -> tuple[str, ...]:
 SMBD = make_systemd_layer_driver(
     debian_unit_of("samba"), start_samba_argv, call("stop_samba"), smbd_state, program=smbd_version
 )
-SAMBA = Subject(
+SUBJECT = Subject(
     layers={
         "samba": evolve(SMBD, scripts=("subjects/samba/modules.sh",)),
     },

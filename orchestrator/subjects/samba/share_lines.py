@@ -13,8 +13,7 @@ from orchestrator.config import Config
 from orchestrator.subjects.flusher.samba_lines import has_flusher, takes_modules
 from orchestrator.subjects.samba.vfs_modules import MODULE_OPTIONS, vfs_lines
 from orchestrator.subjects.shares.access import admins_of
-from orchestrator.subjects.shares.section import EVERY_USER, HIDDEN_FOLDERS, SHARES_GROUP, ShareSection
-from orchestrator.subjects.shares.validate import option_id
+from orchestrator.subjects.shares.section import EVERY_USER, HIDDEN_FOLDERS, SHARES_GROUP, ShareSection, option_id
 from orchestrator.subjects.versions.files import stopping_lines
 from orchestrator.text.node_parts import PLACES
 

@@ -10,8 +10,7 @@ from orchestrator.config import Config
 from orchestrator.subjects.flusher.samba_lines import report_lines, takes_modules
 from orchestrator.subjects.recycle.samba_lines import recycle_lines
 from orchestrator.subjects.shares.access import admins_of
-from orchestrator.subjects.shares.section import ShareSection
-from orchestrator.subjects.shares.validate import option_id
+from orchestrator.subjects.shares.section import ShareSection, option_id
 from orchestrator.subjects.versions.files import shadow_copy_lines
 
 MODULE_OPTIONS = frozenset(("vfsobjects", "vfsobject"))

@@ -10,9 +10,10 @@ import shlex
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.subjects.service.section import URL, ServiceSection, full_systemd_unit_name
+from orchestrator.subjects.service.section import URL, ServiceSection
 from orchestrator.text.output_sections import BUSY_LINE
 from orchestrator.text.read_shell_scripts import NFS_REQUEST, SMB_REQUEST, read_scripts
+from states.model.distributions import full_systemd_unit_name
 from states.model.service_checks import CheckOutcome, CheckReply, CheckRound, CheckRoute
 
 SCRIPT = read_scripts("node/load.sh", "subjects/service/health_checks.sh")

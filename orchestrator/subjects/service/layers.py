@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from functools import partial
 
-from orchestrator.layers.layer_driver_types import LayerDriver, Subject, systemd_wants_symlink_patterns
+from orchestrator.layers.layer_driver_types import LayerDriver, Profile, Subject, systemd_wants_symlink_patterns
 from orchestrator.subjects.connections.steps import TICKLE_SCRIPT
 from orchestrator.subjects.fencing.files import render_fence_files
 from orchestrator.subjects.service import parse, steps
-from orchestrator.subjects.setup.layers import SETUP
+from orchestrator.subjects.settings.layers import file_server_of_service, file_servers
+from orchestrator.subjects.setup.layers import SUBJECT as SETUP
 from orchestrator.text.read_shell_scripts import read_scripts
 
 
@@ -20,6 +21,7 @@ def _make_service_layer_driver(kind: str) -> LayerDriver:
 
 
 SERVICE = Subject(
+    missing_programs=lambda sections, expected: parse.programs_for_missing_units(sections, expected.moving),
     layers={"files": SETUP.layers["files"], **{kind: _make_service_layer_driver(kind) for kind in parse.READERS}},
     look_script=read_scripts("subjects/service/look_mount.sh", "subjects/service/look.sh"),
     act_script=read_scripts(
@@ -33,3 +35,8 @@ SERVICE = Subject(
     boot_links=lambda expected: systemd_wants_symlink_patterns(*steps.units_of_services(expected)),
     boot_link_calls=lambda expected: [("other_starters", *steps.units_of_services(expected))],
 )
+
+
+def own_profile(modern: Profile) -> Profile:
+    """The profile of a cluster with a [service.NAME]."""
+    return Profile("service", (SERVICE, file_server_of_service(file_servers(modern))), base=modern)

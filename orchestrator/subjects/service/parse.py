@@ -17,10 +17,11 @@ from orchestrator.layers.state_reader_helpers import (
     UNKNOWN,
     UP,
     StateAndDetail,
+    missing_programs,
     parse_mount_point_files,
     unprotected_mount_point_notes,
 )
-from orchestrator.subjects.setup.parse import missing_programs, packages_state
+from orchestrator.subjects.setup.parse import packages_state
 from orchestrator.text.output_sections import OutputSections, parse_seconds
 from states.model.distributions import all_unit_names, program_providing_unit
 from states.model.facts import LayerFact

@@ -12,6 +12,7 @@ from attrs import Factory, evolve, frozen
 
 from orchestrator.text.durations import SECONDS
 from orchestrator.text.number_range import PORT, Range
+from states.model.distributions import full_systemd_unit_name
 from states.model.profiles import (
     SERVICE,
     LayerSpec,
@@ -68,8 +69,6 @@ def check_section_problems(section: CheckSection, address: str) -> Iterator[str]
             )
 
 
-KINDS = ("service", "socket", "target", "timer", "mount", "path", "slice", "scope", "swap", "automount")
-"""What the name of a unit may end with; without such an end it is a service."""
 FILE_SYSTEMS = ("ext4", "xfs", "btrfs")
 
 
@@ -124,11 +123,6 @@ class ServiceSection:
         return (
             f"/dev/mapper/{self.vg.replace('-', '--')}-{self.lv.replace('-', '--')}" if self.lv else f"/dev/drbd{minor}"
         )
-
-
-def full_systemd_unit_name(unit: str) -> str:
-    """Return a unit's name with its suffix. A name without a suffix gets `.service`."""
-    return unit if unit.rpartition(".")[2] in KINDS else f"{unit}.service"
 
 
 def mount_unit_name(mount: str) -> str:

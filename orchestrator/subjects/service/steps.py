@@ -4,38 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from orchestrator.config import Config
-from orchestrator.config.mount_options import is_sync_unwanted, mount_options, options_for_shares
-from orchestrator.layers.layer_driver_types import Call, ExpectedService, ExpectedStack, LayerStep
+from orchestrator.config.mount_options import mount_options
+from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
 from orchestrator.subjects.connections.steps import with_tickles
-from orchestrator.subjects.service.section import full_systemd_unit_name
+from states.model.distributions import full_systemd_unit_name
 from states.model.step_kinds import Action
 
 NONE = "-"
 """What the scripts get for something that a service does not have."""
-
-
-def expected_service(config: Config, name: str, node: str) -> ExpectedService:
-    """One service as it has to be on a node."""
-    section = config.service[name]
-    minor = config.minor_of(section.resource, node)
-    return ExpectedService(
-        name,
-        minor,
-        config.backing_disk_of(section.resource, node),
-        section.mount,
-        section.address.partition("/")[0],
-        section.interface,
-        tuple(map(full_systemd_unit_name, section.units)),
-        section.vg,
-        section.device_to_mount(minor) if section.lv else "",
-        writes="ro" not in section.options.split(","),
-        node=node,
-        address_first=section.address_first,
-        options_for_shares=options_for_shares(config, name),
-        is_sync_unwanted=is_sync_unwanted(config, name),
-        has_shares=name == config.samba_service,
-    )
 
 
 def service_probe_argvs(expected: ExpectedStack) -> Iterator[Call]:

@@ -6,15 +6,14 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
+from attrs import evolve
+
 from orchestrator.config.sections import Config
 from orchestrator.config.stack_sections import LVM_NAME
 from orchestrator.config.unfit_characters import mount_path_problems
-from orchestrator.subjects.service.section import (
-    FILE_SYSTEMS,
-    ServiceSection,
-    check_section_problems,
-    full_systemd_unit_name,
-)
+from orchestrator.subjects.fencing.section import FenceSection
+from orchestrator.subjects.service.section import FILE_SYSTEMS, ServiceSection, check_section_problems
+from states.model.distributions import full_systemd_unit_name
 from states.model.mount_point import system_folder_problems
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,29}")
@@ -125,3 +124,17 @@ def _clashes_between_services(config: Config) -> Iterator[str]:
             owner = seen.setdefault((key, value), name) if value else name
             if owner != name:
                 yield f"service.{name}.{key}: service {owner} has {value} already"
+
+
+def with_defaults(config: Config) -> Config:
+    """Fill in the defaults that services imply: a service's resource has one Primary, and a node without a fence agent
+    is switched off by hand."""
+    used = {one.resource for one in config.service.values() if "primaries" not in config.given.get(one.resource, ())}
+    if not config.has_services or config.has_gfs2:
+        return config
+    return evolve(
+        config,
+        resource={name: evolve(one, primaries=1) if name in used else one for name, one in config.resource.items()},
+        given={name: keys | {"primaries"} if name in used else keys for name, keys in config.given.items()},
+        node={name: evolve(one, fence=one.fence or FenceSection("manual")) for name, one in config.node.items()},
+    )

@@ -18,6 +18,12 @@ from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.profiles import FILE_SERVER_ROWS, SETTINGS_LAYER
 
 
+def file_servers(modern: Profile) -> Profile:
+    """The subjects that have a layer of the file server."""
+    layers = {"samba", *(row.name for row in FILE_SERVER_ROWS)}
+    return Profile("file servers", tuple(one for one in modern.subjects if layers & set(one.layers)))
+
+
 def file_server_of_service(servers: Profile) -> Subject:
     """What these subjects are beside a service: their files, their programs, and their rows of FILE_SERVER_ROWS."""
 

@@ -16,7 +16,7 @@ def _write_files_argv(to: LayerStep) -> Call:
     return "write_files", *files_as_shell_arguments(files)
 
 
-SETUP = Subject(
+SUBJECT = Subject(
     layers={
         "packages": LayerDriver(fact_reader(packages_state)),
         "files": LayerDriver(with_leftover_exports(fact_reader(config_files_state)), _write_files_argv),

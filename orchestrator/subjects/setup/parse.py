@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from orchestrator.layers.layer_driver_types import ExpectedStack
 from orchestrator.layers.node_file import LVM_CONF, is_own_file, summarize_file_diff, why_own_file_does_not_fit
-from orchestrator.layers.state_reader_helpers import DOWN, FAILED, UNKNOWN, UP, StateAndDetail
+from orchestrator.layers.state_reader_helpers import DOWN, FAILED, UNKNOWN, UP, StateAndDetail, missing_programs
 from orchestrator.text.output_sections import OutputSections
 from states.model.distributions import DEBIAN, parse_os_release
 
@@ -22,11 +22,6 @@ def installed_packages_state(sections: OutputSections, package: Callable[[str], 
         {package(name) + (agent(name) if name.startswith("fence_") else "") for name in missing_programs(text)}
     )
     return (FAILED, f"not installed: {', '.join(missing)}{remedy}") if missing else (UP, "every program is there")
-
-
-def missing_programs(text: str) -> list[str]:
-    """The programs that a part of a look calls missing."""
-    return re.findall(r"^missing (\S+)$", text, re.MULTILINE)
 
 
 def packages_state(sections: OutputSections, expected: ExpectedStack | None = None) -> StateAndDetail:

@@ -11,8 +11,6 @@ from attrs import frozen
 from orchestrator.config import Config
 from orchestrator.config.stack_sections import server_name_from
 
-MOST_NAMED_SHARES = 5
-
 
 @frozen
 class DnsRecord:
@@ -63,17 +61,4 @@ def share_address_lines(config: Config) -> list[str]:
         f"  Linux    sudo mount -t cifs -o user=USER,hard,iocharset=utf8 {shlex.quote(f'//{address}/{share}')} /mnt",
         *(["The other shares open in the same way, each under its own name."] if len(config.share) > 1 else []),
         *(["To add a user: orchestrate user add NAME"] if config.server_name and not config.domain.realm else []),
-    ]
-
-
-def places_of_clients(config: Config) -> list[str]:
-    """Each share and export with its address, and the addresses of the other services. For many shares, it is only the
-    server's address, at which a client sees the list of them."""
-    samba, nfs = next(iter(config.samba_addresses), ""), config.nfs_address
-    others = [one.address.partition("/")[0] for one in config.service.values()]
-    shares = [f"//{samba}/{share}" for share in config.share if samba]
-    return [
-        *(shares if len(shares) <= MOST_NAMED_SHARES else [f"//{samba}"]),
-        *(f"{f'[{nfs}]' if ':' in nfs else nfs}:{config.folder_of(one)}" for one in config.export.values() if nfs),
-        *(address for address in others if address not in ("", samba, nfs)),
     ]

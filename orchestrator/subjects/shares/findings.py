@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.config import Config
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import call_node, output_of
 from orchestrator.subjects.discovery.files import announcer_findings, install_announcers
 from orchestrator.subjects.flusher.install import install_flushers, unslowed_guess_findings
@@ -76,9 +77,10 @@ def newer_default_findings(config: Config) -> Iterator[Problem]:
         )
 
 
-async def share_findings(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
+async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
     """Return the findings about the shares, for `check`. Their folders and names are not checked if no node serves the
     shares, because there are graver findings then."""
+    config, transport = remote.config, remote.transport
     found = [*newer_default_findings(config), *await announcer_findings(config, transport, facts)]
     found += unslowed_guess_findings(config)
     found += await close_to_strangers(config, transport, facts, mends=False)

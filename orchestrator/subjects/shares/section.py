@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from attrs import Factory, frozen
 
 STATE_FOLDER = ".orchestrate"
@@ -56,6 +58,13 @@ class ShareSection:
     quota: str = ""
     """The most that [its files may take](../guide/quotas.md). Values: a size such as `"20G"`, or `"none"`."""
 
+    @staticmethod
+    def advice_for_option(key: str) -> tuple[str, str]:
+        """Return how an unknown key is spelt as an option, and the key that is to be used in its place, if any. An option
+        is spelt with spaces, because Samba would ignore `valid_users`, and so let every user in."""
+        option = option_with_spaces(key)
+        return option, KEY_OF_OPTION.get(option_id(option), "")
+
     @property
     def is_managed(self) -> bool:
         """Whether `up` makes the share's folder, and sets its rights."""
@@ -66,3 +75,24 @@ class ShareSection:
     def folder_names(self) -> tuple[str, ...]:
         """The folders from the mount down to the share; none for the whole mount."""
         return tuple(name for name in self.path.split("/") if name not in ("", "."))
+
+
+KEY_OF_OPTION = {
+    **dict.fromkeys(("path", "directory"), "`path`"),
+    **dict.fromkeys(
+        ("validusers", "writelist", "readlist", "readonly", "writable", "writeable", "writeok"), "`read` and `write`"
+    ),
+    **dict.fromkeys(("guestok", "public"), "`guests`"),
+}
+"""Options that would undo a key without a word."""
+
+
+def option_id(option: str) -> str:
+    """Return an option's name in lower case and without spaces, because Samba ignores both case and spaces there."""
+    return option.lower().replace(" ", "")
+
+
+def option_with_spaces(option: str) -> str:
+    """Replace `_` and `-` in an option's name with spaces. The options of modules, which have a colon, stay as they
+    are, because only they can have these characters."""
+    return option if ":" in option else re.sub("[_-]", " ", option)

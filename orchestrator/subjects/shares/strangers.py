@@ -15,7 +15,7 @@ from orchestrator.config import Config
 from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.flusher.samba_lines import takes_modules
-from orchestrator.subjects.shares.validate import option_id
+from orchestrator.subjects.shares.section import option_id
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.output_sections import OutputSections

@@ -12,8 +12,7 @@ from orchestrator.layers.layer_driver_types import Call
 from orchestrator.node_call import call_node, output_of
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.shares.access import admins_of, has_writers
-from orchestrator.subjects.shares.section import SHARES_GID, USUAL_ADMINS, ShareSection
-from orchestrator.subjects.shares.validate import option_id
+from orchestrator.subjects.shares.section import SHARES_GID, USUAL_ADMINS, ShareSection, option_id
 from orchestrator.text.read_shell_scripts import PACKAGE
 from orchestrator.transport import Transport
 from states.model.problem import Problem, ProblemKind, Severity

@@ -16,8 +16,7 @@ from orchestrator.config import Config
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.subjects.samba.share_lines import has_guest_option, share_lines
-from orchestrator.subjects.shares.section import ShareSection
-from orchestrator.subjects.shares.validate import option_id
+from orchestrator.subjects.shares.section import ShareSection, option_id
 from orchestrator.subjects.shares.visit import SCRIPT as VISIT_SCRIPT
 from orchestrator.subjects.shares.visit import Visit
 from orchestrator.text.config_syntax_helpers import ini_section, join_nonempty_lines

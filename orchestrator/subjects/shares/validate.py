@@ -10,9 +10,16 @@ from orchestrator.config.file_server import place_problems
 from orchestrator.config.sections import Config
 from orchestrator.config.stack_sections import LONGEST_SERVER_NAME
 from orchestrator.config.unfit_characters import describe_unfit_character
-from orchestrator.subjects.fencing.section import CONTROL
+from orchestrator.subjects.fencing.validate import CONTROL
 from orchestrator.subjects.shares.access import admins_of, overlap_warnings
-from orchestrator.subjects.shares.section import EVERY_USER, HIDDEN_FOLDERS, ShareSection
+from orchestrator.subjects.shares.section import (
+    EVERY_USER,
+    HIDDEN_FOLDERS,
+    KEY_OF_OPTION,
+    ShareSection,
+    option_id,
+    option_with_spaces,
+)
 
 
 def server_name_problems(config: Config) -> Iterator[str]:
@@ -43,28 +50,9 @@ NOT_IN_USER_NAMES = '%<>*?|/=;:",[]'
 SIZE = re.compile(r"[1-9][0-9]{0,8}[MGT]")
 MOST_NAME_CHARACTERS, MOST_FOLDER_BYTES = 80, 255
 SMB_OPTION = re.compile(r"[A-Za-z][A-Za-z0-9 :_-]*")
-KEY_OF_OPTION = {
-    **dict.fromkeys(("path", "directory"), "`path`"),
-    **dict.fromkeys(
-        ("validusers", "writelist", "readlist", "readonly", "writable", "writeable", "writeok"), "`read` and `write`"
-    ),
-    **dict.fromkeys(("guestok", "public"), "`guests`"),
-}
-"""Options that would undo a key without a word."""
 
 
-def option_id(option: str) -> str:
-    """Return an option's name in lower case and without spaces, because Samba ignores both case and spaces there."""
-    return option.lower().replace(" ", "")
-
-
-def option_with_spaces(option: str) -> str:
-    """Replace `_` and `-` in an option's name with spaces. The options of modules, which have a colon, stay as they
-    are, because only they can have these characters."""
-    return option if ":" in option else re.sub("[_-]", " ", option)
-
-
-def share_problems(config: Config) -> Iterator[str]:
+def mistakes(config: Config) -> Iterator[str]:
     """Yield the mistakes in the sections [share.NAME] and in the keys of [samba] that concern them, each as `key: what
     was expected`."""
     spelt: dict[str, str] = {}
@@ -90,7 +78,7 @@ def share_problems(config: Config) -> Iterator[str]:
         yield "samba.serve_on: Samba runs where its service does. Remove this key, or write `prefer` in the service"
 
 
-def share_warnings(config: Config) -> Iterator[str]:
+def warnings(config: Config) -> Iterator[str]:
     """Yield a warning for each setting of a share that is allowed, but may well be a mistake."""
     yield from overlap_warnings(config)
     for name, share in config.share.items():

@@ -18,8 +18,7 @@ from orchestrator.config import Config
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.subjects.exports.section import ExportSection
 from orchestrator.subjects.shares import visit_on_node as answers
-from orchestrator.subjects.shares.section import ShareSection
-from orchestrator.subjects.shares.validate import option_id
+from orchestrator.subjects.shares.section import ShareSection, option_id
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import PACKAGE
 from states.health.unserved import refusing_export_problem, unreached_share_problem, untried_shares_problem

@@ -2,10 +2,23 @@
 
 from __future__ import annotations
 
+from orchestrator.config import Config
 from orchestrator.drbd.step_call import StepCall, pair_call, peers_of_step, yes_or_no
-from orchestrator.layers.profiles import fence_file_arguments
+from orchestrator.layers.node_file import files_as_shell_arguments
+from orchestrator.layers.profiles import profile_named_in_config
+from orchestrator.subjects.fencing.files import FENCE_FOLDER
+from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from states.model.consent import RecoveryRecord
 from states.subjects.splitbrain import steps as kinds
+
+
+def fence_file_arguments(config: Config, node: str) -> tuple[str, ...]:
+    """The files with which this node switches another one off, as arguments of `write_files` on the node."""
+    files = profile_named_in_config(config).files(config, node)
+    return files_as_shell_arguments(
+        file for file in files if file.path == FENCE_PATH or file.path.startswith(FENCE_FOLDER)
+    )
+
 
 _RECORD = pair_call(lambda out: ["record", out.step.resource, out.step.arguments(RecoveryRecord).to_line()])
 PACEMAKER_SCRIPTS = ("subjects/splitbrain/pacemaker.sh",)

@@ -11,9 +11,9 @@ from attrs import asdict, evolve, fields_dict
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.symptoms.kernel_lines import ask_node, lines_of_last, parse_kernel_lines
+from states.diagnosis.failed_step import StepFailed, task_after_failure
 from states.model.remedy import task_then_retry_advice
 from states.subjects.symptoms.facts import RecordedFailure
-from states.subjects.symptoms.failed_step import StepFailed, task_after_failure
 
 LIMIT_SECONDS = 5.0
 """A supervisor's next repair waits for this."""

@@ -30,9 +30,9 @@ from states.health.unserved import SHARES_UNTRIED
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem, Severity, worst_first
 from states.model.state_enums import Direction, Node
+from states.model.verify_record import parse_verify_record
 from states.subjects.symptoms.facts import BreakCause, FileSystemErrors, NodeSymptoms, ReplicationPath
 from states.subjects.symptoms.problems import HOUR_SECONDS, STUCK_RESENDS, symptom_problems
-from states.subjects.verify.record import parse_verify_record
 
 SOCKET = re.compile(r"^\d+ +\d+ +\S+:(\d+) +\[?([^\s\]]+)\]?:(\d+)(?: +timer:\(on,[^,]*,(\d+)\))?", re.MULTILINE)
 """Own port, peer's address, peer's port, resends. A peer that reads nothing has the timer `persist` instead."""

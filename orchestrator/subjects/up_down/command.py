@@ -33,8 +33,8 @@ from orchestrator.render import (
     print_wrapped,
 )
 from orchestrator.run.progress_listener import RunOutcome
+from orchestrator.subjects.adoption.findings import kept_default_problems
 from orchestrator.subjects.adoption.in_force import record_defaults_in_force
-from orchestrator.subjects.adoption.settle_defaults import kept_default_problems
 from orchestrator.subjects.installation.in_force import REPLACE_FLAG
 from orchestrator.subjects.shares.addresses import dns_records
 from orchestrator.subjects.up_down.down import take_down
@@ -42,6 +42,7 @@ from orchestrator.subjects.up_down.introduction import Introduction
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.restart import restart_nodes
 from orchestrator.subjects.up_down.up import bring_up
+from states.diagnosis.take_over_doubts import rehearsal_problems
 from states.health.last_tests import interrupted_restore_problems
 from states.health.resync_summary import running_resyncs
 from states.health.serving_summary import ServingState, summarize_serving
@@ -54,7 +55,6 @@ from states.planning.next_step_advice import next_step
 from states.rules.jobs import GIVE_UP_FLAG
 from states.rules.stale_copy import RISK_FLAG
 from states.subjects.backup.record import JobOnNode
-from states.subjects.rehearsal.problems import rehearsal_problems
 from states.subjects.versions.layout import BackingVolume, describe_conversion
 from states.subjects.versions.problems import CONVERT_FLAG
 

@@ -45,21 +45,21 @@ from orchestrator.subjects.up_down.resync_wait import wait_for_resync
 from orchestrator.subjects.updates.hold_back import hold_back_updates
 from orchestrator.subjects.users.node_calls import AccountNodes
 from orchestrator.subjects.users.spread import find_account_problems
+from states.diagnosis.take_over_doubts import rehearsal_problems
 from states.health.resync_summary import describe_life_during_resync
 from states.health.serving_summary import ServingState, summarize_serving, why_unreachable
 from states.health.unserved import SHARE_REFUSES, facts_with_probed_outages
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, GoalReached, RefusalKind, RunLedger
+from states.model.installation import Installed
 from states.model.problem import Problem
 from states.model.remedy import UP
 from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
 from states.planning.plan import Plan, build_plan
 from states.planning.plan_summary import describe_unfinished_work
-from states.subjects.installation.facts import Installed
 from states.subjects.installation.plan import installs
-from states.subjects.rehearsal.problems import rehearsal_problems
 
 MAY_LEAVE = "You may leave with Ctrl-C: the copy goes on, and `orchestrate status` shows it."
 

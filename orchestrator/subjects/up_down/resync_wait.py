@@ -17,7 +17,6 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger
 from states.planning.decide import decide
 from states.planning.during_resync import is_wait_for_resync
-from states.subjects.installation.leadership import leaders_seen
 from states.watch.resync_stall import ResyncProgress
 
 LONGEST_POLL_SECONDS = 15.0
@@ -74,6 +73,6 @@ def _describe_other_wish(before: ClusterFacts, now: ClusterFacts, own_digest: st
     for node in now.nodes:
         if node.maintenance not in ("", before.node(node.name).maintenance):
             return f"{node.name} was taken down, or put into maintenance"
-    known = {own_digest, *(one.digest for one in leaders_seen(before))}
-    changed = any(one.digest not in known for one in leaders_seen(now))
+    known = {own_digest, *(one.digest for one in before.leaders)}
+    changed = any(one.digest not in known for one in now.leaders)
     return "a supervisor has started with another cluster.toml" if changed else ""

@@ -7,8 +7,9 @@ from orchestrator.subjects.verify.scheduler import verify_schedule_of
 from states.machines.resource import worst_pair
 from states.model.goal import RunLedger
 from states.model.problem import Problem
-from states.subjects.verify.record import VERIFY_OVERDUE, VerifyRecord, verify_overdue_alarm
+from states.model.verify_record import VerifyRecord
 from states.subjects.verify.rules import BLOCKS_DIFFER, blocks_differ_alarm
+from states.subjects.verify.schedule import VERIFY_OVERDUE, verify_overdue_alarm
 
 
 async def _ask_verifies(question: Question) -> Answer:

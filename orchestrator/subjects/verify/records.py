@@ -17,8 +17,7 @@ from orchestrator.remote_command import CommandEffect
 from orchestrator.run.journal import parse_line_if_intact
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.subjects.verify.record import VerifyRecord, parse_verify_record
-from states.subjects.verify.rules import VerifyResult
+from states.model.verify_record import VerifyRecord, VerifyResult, parse_verify_record
 
 # Reads and writes what the nodes keep about verifies, so that every machine and every supervisor knows the same.
 

@@ -30,10 +30,9 @@ from states.model.goal import Goal, RefusalKind, Refused, RunLedger, Step, Wante
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ReplicationState, Resource, Role
 from states.model.step_kinds import Action
+from states.model.verify_record import VerifyRecord, VerifyResult
 from states.rules.jobs import PairChange
 from states.rules.node_reachability import refuse_unreachable_node
-from states.subjects.verify.record import VerifyRecord
-from states.subjects.verify.rules import VerifyResult
 from states.watch.resync_stall import ResyncProgress
 
 POLL_SECONDS = (0.5, 5.0)

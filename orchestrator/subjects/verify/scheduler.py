@@ -26,8 +26,9 @@ from states.machines.resource_pair import Pair
 from states.model.goal import RunLedger, WantedResource
 from states.model.state_enums import ReplicationState
 from states.model.supervisor_status import SUPERVISOR_SUFFIX
-from states.subjects.verify.record import KnownVerifies, VerifyRecord, VerifySchedule
-from states.subjects.verify.rules import VerifyResult, why_verify_cannot_run
+from states.model.verify_record import KnownVerifies, VerifyRecord, VerifyResult
+from states.subjects.verify.rules import why_verify_cannot_run
+from states.subjects.verify.schedule import VerifySchedule
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 

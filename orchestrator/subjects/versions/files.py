@@ -7,8 +7,7 @@ import re
 from orchestrator.config import Config
 from orchestrator.subjects.preparation.section import LOGICAL_VOLUME
 from orchestrator.subjects.ransomware.records import lock_out_folders, share_file
-from orchestrator.subjects.shares.section import ShareSection
-from orchestrator.subjects.shares.validate import option_id
+from orchestrator.subjects.shares.section import ShareSection, option_id
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
 from orchestrator.subjects.versions.validate import versioned_resource

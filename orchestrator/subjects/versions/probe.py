@@ -19,10 +19,10 @@ from orchestrator.text.durations import format_utc
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import RunLedger
+from states.model.installation import Installed
 from states.model.problem import Problem
 from states.model.state_enums import Role
 from states.rules.jobs import refuse_erasing_without_other_copy
-from states.subjects.installation.facts import Installed
 from states.subjects.ransomware.incident import merge_incidents
 from states.subjects.ransomware.problems import RANSOMWARE, ransomware_problem
 from states.subjects.versions.problems import (

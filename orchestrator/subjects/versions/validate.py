@@ -27,7 +27,7 @@ def versioned_resource(config: Config) -> str:
     return next(iter(_served_resources(config)), "") if config.versions is not None else ""
 
 
-def apply_versions_defaults(config: Config) -> Config:
+def with_defaults(config: Config) -> Config:
     """Give the versioned resource a `csums_alg` if it has none. Without checksums, a resync rewrites equal blocks, and
     each block takes new room in the pool."""
     name = versioned_resource(config)
@@ -40,7 +40,7 @@ def apply_versions_defaults(config: Config) -> Config:
     )
 
 
-def versions_problems(config: Config) -> Iterator[str]:
+def conflicts(config: Config) -> Iterator[str]:
     """Yield the mistakes in [versions] and its unmet requirements, each as `key: what was expected`."""
     if config.versions is None:
         return

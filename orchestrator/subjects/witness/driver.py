@@ -12,8 +12,8 @@ from orchestrator.subjects.fencing.arbiter_driver import ArbiterDriver
 from orchestrator.subjects.witness.files import enrolment_digest, guard_digest, handler_text, witness_of
 from orchestrator.text.output_sections import parse_seconds
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.subjects.installation.facts import Installed
-from states.subjects.witness.facts import (
+from states.model.installation import Installed
+from states.model.witness import (
     GuardFacts,
     RoundOutcome,
     WatchdogKind,

@@ -13,11 +13,11 @@ from orchestrator.config.sections import Config
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.fencing.arbiter_driver import join_handler
 from orchestrator.subjects.installation.archive import PackedFile, content_digest
-from orchestrator.subjects.service.section import full_systemd_unit_name
 from orchestrator.subjects.witness.section import WitnessSection
 from orchestrator.text.read_shell_scripts import read_scripts
-from states.subjects.installation.facts import NodeLogin
-from states.subjects.witness.facts import WITHDRAW_SECONDS
+from states.model.distributions import full_systemd_unit_name
+from states.model.installation import NodeLogin
+from states.model.witness import WITHDRAW_SECONDS
 
 # What runs on the witness. It is one line for each node in `authorized_keys`, so a node's key can do nothing else
 # there.

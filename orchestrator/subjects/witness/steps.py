@@ -20,10 +20,10 @@ from orchestrator.subjects.witness.files import (
 )
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
 from orchestrator.transport import CommandExited
-from states.subjects.installation.facts import NodeLogin, logins_digest
+from states.model.installation import NodeLogin, logins_digest
+from states.model.witness import GIVEN_ROUND
 from states.subjects.installation.steps import node_logins
 from states.subjects.witness import steps as kinds
-from states.subjects.witness.facts import GIVEN_ROUND
 from states.subjects.witness.installation import END_WITNESS, ENROL, START_GUARD
 
 ADMIT_SECONDS = 60.0

@@ -19,13 +19,13 @@ from orchestrator.config import Config
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.prometheus_format import MetricFamily, process_metrics, render_families
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
+from states.health.last_tests import last_drill
 from states.health.take_over_readiness import TakeOver, TakeOverReadiness
 from states.model.facts import NodeFacts
 from states.model.problem import Problem, Severity
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Resource
 from states.planning.repair.plan import RepairPolicies
-from states.subjects.drill.last import last_drill
 from states.watch.cluster_snapshot import ClusterSnapshot, StateMachineStatus
 from states.watch.resync_stall import ResyncProgress
 

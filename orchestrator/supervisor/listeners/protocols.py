@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Protocol, runtime_checkable
 
 from states.model.problem import Problem
-from states.subjects.verify.rules import VerifyResult
+from states.model.verify_record import VerifyResult
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 

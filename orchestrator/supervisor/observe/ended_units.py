@@ -7,7 +7,7 @@ from attrs import define, field
 
 from orchestrator.config import Config
 from orchestrator.node.follow.follower_messages import NeedsLook
-from orchestrator.subjects.service.section import full_systemd_unit_name
+from states.model.distributions import full_systemd_unit_name
 from states.model.facts import LayerFact, NodeFacts
 from states.model.state_enums import Layer
 

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from attrs import define, evolve, field
 
 from states.model.facts import ClusterFacts, NodeFacts
-from states.subjects.witness.facts import NO_WITNESS
+from states.model.witness import NO_WITNESS
 
 OWN_NODE, FOLLOWED = "this supervisor runs on it", "it still reports its events"
 

@@ -12,8 +12,7 @@ from collections.abc import Mapping
 from attrs import Factory, field, frozen
 
 from states.machines.machine_health import healthy_resources_and_layers
-from states.machines.resource import worst_pair
-from states.model.consent import NOTHING_CHANGED, Consent
+from states.model.consent import Consent
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import (
@@ -44,8 +43,7 @@ from states.planning.plan import describe_step
 from states.planning.repair.addresses import node_to_empty
 from states.planning.repair.limits import RepairHistory
 from states.planning.repair.services import RepairGivenUp, ServiceRepairPlanner
-from states.subjects.splitbrain.assessment import build_consent, resumable_recovery_record
-from states.subjects.splitbrain.table import find_victim_without_changes
+from states.subjects import exported_by_subjects
 
 FLAPPING = ProblemKind("flapping", Severity.CRITICAL, only_leader_knows=True)
 REPAIR, OBSERVE, OFF = "repair", "observe", "off"
@@ -217,19 +215,8 @@ class _AutoRepairPlanner:
         )
 
     def _lossless_discard_consents(self, goal: Goal, wanted: WantedResource) -> tuple[Consent, ...]:
-        """Return the consent for a split brain that no human has to decide, if there is one. Either one side provably
-        changed nothing and no layer runs on it, or a supervisor has already begun the recovery."""
-        if wanted.node_pair_links or (
-            worst_pair(self._facts, wanted, RunLedger()).is_connected
-            and not any(node.recoveries for node in self._facts.nodes)
-        ):
-            return ()
-        known = resumable_recovery_record(goal, self._facts, wanted.name)
-        if known is not None:
-            return (known.consent,) if known.consent.by == NOTHING_CHANGED else ()
-        victim = find_victim_without_changes(worst_pair(self._facts, wanted, RunLedger()), goal, self._facts)
-        found = build_consent(goal, self._facts, wanted.name, victim, NOTHING_CHANGED) if victim is not None else None
-        return (found,) if found is not None else ()
+        finders = exported_by_subjects("assessment", "consents_without_person")
+        return tuple(one for find in finders for one in find(goal, self._facts, wanted))
 
     def plan_service_repairs(self, failing: tuple[ServiceFault, ...]) -> RepairHistory:
         """Add a restart or a move to the goal for each service that serves no client. Return the history, with the

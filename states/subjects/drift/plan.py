@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from itertools import permutations
 
-from states.machines.node_record import NodeRecord, steps_to_record
+from states.machines.node_record import NodeRecord
 from states.machines.resource import classify_pair, worst_pair
 from states.model.goal import (
     Decision,
@@ -26,14 +26,11 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.running_config import ADDRESS_SETTING, SettingDifference
 from states.model.state_enums import ConnectionState, Direction, Layer, Resource, Role
 from states.model.state_table import choose_row
+from states.model.write_guards import describe_quorum_fencing_drift, recorded_quorum_fencing_drift
 from states.planning.during_resync import is_only_resync_left
-from states.planning.step_safety_gate import admit_optional_steps, admit_steps
+from states.planning.step_safety_gate import admit_optional_steps, admit_steps, steps_to_record
 from states.rules.other_cluster_managers import find_resource_manager
-from states.subjects.drift.facts import (
-    describe_quorum_fencing_drift,
-    kernel_setting_differences,
-    recorded_quorum_fencing_drift,
-)
+from states.subjects.drift.facts import kernel_setting_differences
 from states.subjects.drift.steps import (
     QUORUM_SETTINGS,
     TABLE,

@@ -5,38 +5,30 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from states.health.problem_kinds import UNGUARDED
+from states.health.risky_settings import missing_safeguard_problems, restore_settings_advice
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, WantedResource
 from states.model.problem import Problem, ProblemKind, Severity, SideOf
-from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_edit
+from states.model.remedy import UP, Advice, advise_edit
 from states.model.running_config import WRITE_GUARD_SETTINGS
 from states.model.size_format import format_size
 from states.model.sizes import MIB
 from states.model.state_enums import Layer, Role
+from states.model.write_guards import nodes_lacking_quorum_or_fencing
 from states.rules.other_cluster_managers import find_resource_manager
-from states.subjects.drift.facts import (
-    cluster_service_records,
-    kernel_setting_differences,
-    nodes_lacking_quorum_or_fencing,
-    removed_parts_still_running,
-)
+from states.subjects.drift.facts import cluster_service_records, kernel_setting_differences, removed_parts_still_running
 from states.subjects.growth.steps import sides_of_each_volume, unused_kib
 from states.subjects.upgrade.rules import nodes_with_drbd_84, why_upgrade_cannot_begin
 
 SETTING = ProblemKind("setting", Severity.NOTICE)
 LEFTOVER = ProblemKind("leftover", Severity.NOTICE)
-DROPPED_RESOURCE = ProblemKind("dropped-resource", Severity.NOTICE)
-UNUSED_ROOM = ProblemKind("unused-room", Severity.NOTICE)
-STALE_SIZE = ProblemKind("stale-size", Severity.CRITICAL)
+DROPPED_RESOURCE = ProblemKind("dropped-resource", Severity.NOTICE, outlasts_up=True)
+UNUSED_ROOM = ProblemKind("unused-room", Severity.NOTICE, outlasts_up=True)
+STALE_SIZE = ProblemKind("stale-size", Severity.CRITICAL, outlasts_up=True)
 OLD_DRBD = ProblemKind("old-drbd", Severity.NOTICE)
 
 
-STANDING_KINDS = (STALE_SIZE, DROPPED_RESOURCE, UNUSED_ROOM)
-"""`up` leaves these as they are, so their own advice has to be shown."""
-
-
-def drift_problems(goal: Goal, facts: ClusterFacts) -> tuple[Problem, ...]:
+def differences(goal: Goal, facts: ClusterFacts) -> tuple[Problem, ...]:
     """Every difference, the gravest first."""
     return (
         *(one for wanted in goal.resources for one in missing_safeguard_problems(facts, wanted)),
@@ -113,48 +105,6 @@ def _unused_room_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
             )
 
 
-def missing_safeguard_problems(facts: ClusterFacts, wanted: WantedResource) -> Iterator[Problem]:
-    """Yield a problem for each node that could go on writing if it were cut off."""
-    for node, words in nodes_lacking_quorum_or_fencing(facts, wanted):
-        seen = facts.node(node).reachable
-        said = (
-            f"{wanted.name} on {node} {'runs' if seen else 'was last seen'} with {words}, so {node} could write while "
-            "it is cut off"
-        )
-        away = Advice(first=ManualTask(ManualTaskKind.MAKE_REACHABLE, f"make {node} reachable", node))
-        yield Problem(
-            UNGUARDED,
-            SideOf(wanted.name, node),
-            "it runs without the quorum or fencing that is wished",
-            said,
-            _restore_settings_advice(facts, wanted, node) if seen else away,
-        )
-
-
-def why_takeover_is_disabled(goal: Goal, facts: ClusterFacts) -> str:
-    """Return a sentence that says why DRBD's running settings rule out a take-over, or "" if they do not. The sentence
-    replaces the promise about a lost node."""
-    for wanted in goal.resources:
-        for node, words in nodes_lacking_quorum_or_fencing(facts, wanted):
-            runs = "runs" if facts.node(node).reachable else "may run"
-            return f"Nothing is taken over while {wanted.name} on {node} {runs} with {words}."
-        for side in facts.resource_sides(wanted.name, wanted.nodes) if wanted.on_no_quorum else ():
-            if side.configured and side.in_force is not None and not side.on_no_quorum:
-                return f"Nothing is taken over, because DRBD on {side.node} has no quorum."
-            if side.in_force is not None and wanted.tie_breaker in side.in_force.voteless:
-                return (
-                    f"Nothing is taken over, because DRBD on {side.node} does not count the vote of "
-                    f"{wanted.tie_breaker}."
-                )
-    return ""
-
-
-def _restore_settings_advice(facts: ClusterFacts, wanted: WantedResource, node: str) -> Advice:
-    if find_resource_manager(facts, wanted.name) is not None:
-        return Advice("to load the settings of its file", ("drbdadm", "adjust", wanted.name), node)
-    return Advice("to put the wished settings into force", UP)
-
-
 def _differing_settings_problems(facts: ClusterFacts, wanted: WantedResource) -> Iterator[Problem]:
     told = dict(nodes_lacking_quorum_or_fencing(facts, wanted))
     for node in facts.nodes:
@@ -169,7 +119,7 @@ def _differing_settings_problems(facts: ClusterFacts, wanted: WantedResource) ->
                 SideOf(wanted.name, node.name),
                 "a wished setting is not in force",
                 f"{wanted.name} on {node.name} runs with {', '.join(dict.fromkeys(found))}",
-                _restore_settings_advice(facts, wanted, node.name),
+                restore_settings_advice(facts, wanted, node.name),
             )
 
 

@@ -7,7 +7,7 @@ retired.
 from __future__ import annotations
 
 from states.machines.layer_state import node_to_run_service
-from states.machines.node_record import NodeRecord, steps_to_record
+from states.machines.node_record import NodeRecord
 from states.model.facts import NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import (
@@ -21,12 +21,12 @@ from states.model.goal import (
     wait_for_answers,
 )
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
-from states.model.running_config import ServiceRecord
+from states.model.running_config import Retirement, ServiceRecord
 from states.model.state_enums import Direction, Layer
 from states.model.state_table import Row, choose_row
 from states.model.step_kinds import Action
 from states.planning.merge_decisions import ready_steps_of
-from states.planning.step_safety_gate import admit_optional_steps, admit_steps
+from states.planning.step_safety_gate import admit_optional_steps, admit_steps, steps_to_record
 from states.subjects.drift.facts import (
     cluster_service_records,
     configured_service_on,
@@ -37,7 +37,7 @@ from states.subjects.drift.facts import (
     removed_parts_still_running,
     retired_parts_still_configured,
 )
-from states.subjects.drift.steps import TABLE, Drift, Retirement
+from states.subjects.drift.steps import TABLE, Drift
 
 RELOAD = Advice(
     first=ManualTask(
@@ -161,3 +161,22 @@ def refuse_start_from_stale_config(run: RunState, steps: tuple[Step, ...]) -> Re
                         machine=machine,
                     )
     return None
+
+
+def with_leftovers_stopped_first(run: RunState, answers: list[Decision], decision: Decision) -> Decision:
+    """Amend the decision that was merged from these answers about the resources."""
+    # a command that is refused for a lost node must leave the take-over what it needs
+    misses_node = any(isinstance(one, Refused) and one.kind is RefusalKind.UNREACHABLE for one in answers)
+    if not any(map(_is_permanent_refusal, (*answers, decision))) and (run.goal.unasked or not misses_node):
+        decision = stop_unconfigured_parts(run) or decision
+    return refuse_start_from_stale_config(run, ready_steps_of((decision,))) or decision
+
+
+def _is_permanent_refusal(answer: Decision) -> bool:
+    """A refusal that stays when the leftovers are gone. The old address is kept, for example, if the new one cannot be
+    added."""
+    return (
+        isinstance(answer, Refused)
+        and answer.rule != "stop-from-top"
+        and (answer.kind is RefusalKind.RULE or answer.rule == "layer-failed")
+    )

@@ -10,11 +10,12 @@ from functools import partial
 
 from attrs import frozen
 
+from states.machines.node_record import NodeRecord
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Step
 from states.model.resource_on_node import ResourceOnNode
-from states.model.running_config import ADDRESS_SETTING, RecordsOnNode, ServiceRecord, SettingDifference
+from states.model.running_config import ADDRESS_SETTING, RecordsOnNode, Retirement, ServiceRecord, SettingDifference
 from states.model.state_enums import (
     ConnectionState,
     Layer,
@@ -22,7 +23,7 @@ from states.model.state_enums import (
     TransitionTrigger,
 )
 from states.model.state_table import OnNodes, Row
-from states.model.step_definition import ALL, GENERAL_RULES, ITSELF, NONE, RESOURCE, StepKind
+from states.model.step_definition import ALL, GENERAL_RULES, ITSELF, NONE, RESOURCE, Purpose, StepKind
 from states.model.step_effects import PlannedStep, with_layers, with_new_generation
 
 QUORUM_SETTINGS = ("quorum", "on-no-quorum")
@@ -91,14 +92,6 @@ def _after_noting_guards(planned: PlannedStep) -> ClusterFacts:
     return planned.with_node(records=evolve(kept, unguarded=notes))
 
 
-@frozen
-class Retirement:
-    """`stops`: the parts of a service to stop, in this order. `record`: what the node has on record afterwards."""
-
-    stops: ServiceRecord
-    record: ServiceRecord
-
-
 def _with_record(node: NodeFacts, record: ServiceRecord) -> NodeFacts:
     kept = node.records or RecordsOnNode()
     others = (one for one in kept.started if one.resource != record.resource)
@@ -119,6 +112,7 @@ ADJUST = StepKind(
     RESOURCE,
     takes=SettingNames,
     effect=lambda planned: planned.with_sides(partial(_with_settings, planned)),
+    purpose=Purpose.ADJUST,
 )
 LEAVE_ADDRESS = StepKind("leave-old-address", 60, NONE, RESOURCE, takes=SettingNames, effect=_after_leaving_address)
 COPY_GROWTH = StepKind(
@@ -130,8 +124,7 @@ COPY_GROWTH = StepKind(
     effect=lambda planned: planned.with_sides(partial(_parted_to_copy, planned.step), *planned.wanted.nodes),
 )
 # a unit may take minutes to stop
-RETIRE = StepKind("stop-leftovers", 600, NONE, ALL, takes=Retirement, effect=_after_retiring)
-# The rows of these two are in the table of records.
+RETIRE = StepKind("stop-leftovers", 600, NONE, ALL, takes=Retirement, effect=_after_retiring, purpose=Purpose.RETIRE)
 NOTE_GUARDS = StepKind(
     "note-guards",
     30,
@@ -151,6 +144,7 @@ RECORD_SERVICE = StepKind(
     only_records=True,
     takes=ServiceRecord,
     effect=lambda planned: planned.facts.with_node(_with_record(planned.node, planned.step.arguments(ServiceRecord))),
+    purpose=Purpose.RECORD_SERVICE,
 )
 
 
@@ -194,3 +188,26 @@ def growth_state(sides: tuple[ResourceOnNode, ...]) -> Drift:
         for one in side.each
     )
     return D.GROWN if any(uncopied) else D.AS_WISHED
+
+
+RECORDS = (
+    Row(
+        "note_guards",
+        NodeRecord.PEER_GUARDS_CHANGED,
+        NodeRecord.RECORDED,
+        TransitionTrigger.US,
+        NOTE_GUARDS,
+        OnNodes.EACH,
+        because="{other} {found}",
+    ),
+    Row(
+        "record_service",
+        NodeRecord.NEW_SERVICE_PARTS,
+        NodeRecord.RECORDED,
+        TransitionTrigger.US,
+        RECORD_SERVICE,
+        OnNodes.EACH,
+        because="`up` can then stop what is taken out of [service.{name}]",
+    ),
+)
+"""This subject's rows of the list of records."""

@@ -8,10 +8,10 @@ from states.machines.layer_state import node_to_run_service
 from states.model.arbiter import ArbiterWords
 from states.model.copy_age import has_served_alone
 from states.model.facts import NodeFacts
+from states.model.fencing_arbiter import Failover, FencingArbiter
 from states.model.goal import RunState, Step, WantedResource
 from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.state_enums import Role
-from states.subjects.fencing.fencing_arbiter import Failover, FencingArbiter
 from states.subjects.fencing.steps import ASK_POWER
 
 ASK_POWER_AGAIN_SECONDS = 20.0

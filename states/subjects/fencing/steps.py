@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from attrs import frozen
-
+from states.machines.node_record import NodeRecord
 from states.model.connection_log import ConnectionLog
+from states.model.copy_age import Ticket
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.per_volume_facts import map_volumes
 from states.model.resource_on_node import ResourceOnNode
@@ -14,16 +14,11 @@ from states.model.state_enums import (
     Node,
     ReplicationState,
     Role,
+    TransitionTrigger,
 )
+from states.model.state_table import OnNodes, Row
 from states.model.step_definition import ITSELF, NONE, StepKind
 from states.model.step_effects import PlannedStep
-
-
-@frozen
-class Ticket:
-    """`words`: see `ticket_words`, joined by spaces."""
-
-    words: str
 
 
 def _after_ticket(planned: PlannedStep) -> ClusterFacts:
@@ -81,3 +76,17 @@ FENCE_PEER = StepKind(
     effect=lambda planned: with_victim_off(planned, was_running=planned.facts.node(planned.step.victim).reachable),
     history_words=("had {node} switch its peer off", "have {node} switch its peer off"),
 )
+
+
+RECORDS = (
+    Row(
+        "give_ticket",
+        NodeRecord.WHOLE_COPY,
+        NodeRecord.RECORDED,
+        TransitionTrigger.US,
+        GIVE_TICKET,
+        OnNodes.EACH,
+        because="it has all that {other} has, so it may take over",
+    ),
+)
+"""This subject's rows of the list of records."""

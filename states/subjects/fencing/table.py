@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from operator import attrgetter
 
+from states.model.fencing_arbiter import Failover
 from states.model.state_enums import Direction, TransitionTrigger
 from states.model.state_table import OnNodes, Row
 from states.model.step_kinds import Action
-from states.subjects.fencing.fencing_arbiter import Failover
 from states.subjects.fencing.steps import ASK_POWER, FENCE_PEER
 from states.subjects.witness.steps import ASK_WITNESS, SHUT_OUT
 

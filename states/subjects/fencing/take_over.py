@@ -13,6 +13,7 @@ from states.machines.layer_state import (
     moving_layers,
 )
 from states.machines.resource import worst_pair
+from states.model.fencing_arbiter import Failover, FencingArbiter
 from states.model.goal import (
     Decision,
     FreshFactsNeeded,
@@ -36,7 +37,6 @@ from states.planning.stack_layers import stop_layers_on_node
 from states.planning.step_safety_gate import admit_steps, step_for_side
 from states.rules.node_reachability import evidence_node_is_running
 from states.subjects.fencing.agents import AGENTS
-from states.subjects.fencing.fencing_arbiter import Failover, FencingArbiter
 from states.subjects.fencing.table import TABLE
 
 F, UP = Failover, Direction.UP

@@ -7,35 +7,13 @@ arbiter that leaves the loser running ends no ticket, so it says itself whether 
 
 from __future__ import annotations
 
-from states.model.copy_age import is_resync_source
-from states.model.facts import NodeFacts
+from states.model.copy_age import has_ticket, is_resync_source
 from states.model.generation_identifiers import same_generation
-from states.model.goal import WantedResource
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
-from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskState
+from states.model.write_guards import describe_quorum_fencing_drift
 from states.rules.fence_running_node import is_synchronous_replica
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
-from states.subjects.drift.facts import describe_quorum_fencing_drift
-
-
-def ticket_words(side: ResourceOnNode) -> tuple[str, ...]:
-    """What a ticket of this side has to say, one word for each volume."""
-    return tuple(
-        f"{one.volume.number}={one.identifiers.text_without_primary_bit if one.identifiers else 'unread'}"
-        for one in side.each
-    )
-
-
-def has_ticket(node: NodeFacts, resource: str) -> bool:
-    """The node has a ticket for the data that is on its disk now."""
-    side, words = node.side(resource), dict(node.tickets).get(resource, "").split()
-    return all(one.disk is DiskState.UP_TO_DATE for one in side.each) and set(ticket_words(side)) <= set(words)
-
-
-def may_take_over_by_ticket(node: NodeFacts, wanted: WantedResource) -> bool:
-    """The node's ticket proves that the other node has not written alone."""
-    return has_ticket(node, wanted.name) and not wanted.arbiter.why_ticket_is_void(node)
 
 
 def _refuse_ticket_unless_copies_equal(asked: RuleContext) -> tuple[str, Advice] | None:

@@ -6,7 +6,7 @@ from __future__ import annotations
 from states.machines.resource import worst_pair
 from states.machines.resource_pair import Pair, are_both_identifiers_known
 from states.model.facts import ClusterFacts
-from states.model.goal import Decision, Goal, GoalReached, ReadySteps, RunState, Step, WantedResource
+from states.model.goal import Decision, Goal, GoalReached, ReadySteps, RunState, Step, WantedResource, wait_for_answers
 from states.model.size_format import format_size
 from states.model.sizes import disk_kib_for_data, internal_metadata_kib
 from states.model.state_enums import Direction, DiskContents, MetadataState, Role
@@ -87,6 +87,16 @@ def steps_from_lowest_state(found: list[Shortfall], wanted: WantedResource, *, p
 # Prepares the disks of a new pair of which one node has data already (`data_on` in cluster.toml).
 #
 # Once both have metadata, the resource's own table connects them and starts the first copy from that node.
+
+
+def prepare_disks(run: RunState, pair: Pair, moves: tuple[Step, ...]) -> Decision | None:
+    """None if the disks need nothing. `moves`: the steps that start DRBD's own layers."""
+    if not (steps := steps_to_keep_existing_data(pair)):
+        return None
+    # the owner needs the resource file for the `drbdadm create-md` that the refusal names
+    if any(step.layer == "config" for step in moves) and needs_metadata_by_hand(pair):
+        return wait_for_answers(pair.wanted.name)
+    return admit_steps(run, pair.wanted, steps)
 
 
 def steps_to_keep_existing_data(pair: Pair) -> list[Step]:

@@ -8,6 +8,7 @@ from states.model.size_format import format_size
 from states.model.sizes import MIB, disk_kib_for_data, internal_metadata_kib
 from states.model.state_enums import DiskContents, MetadataState
 from states.model.step_kinds import Action
+from states.rules.disk_safety_rules import is_named_source_of_first_copy, was_never_good
 from states.rules.found_disk_rules import wipe_advice
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule, advise_repair_on_node
 from states.subjects.growth.steps import MAKE_ROOM
@@ -126,7 +127,7 @@ def _refuse_small_replacement(asked: RuleContext) -> Found:
     """Refuse a new disk that is too small for the peer's data. DRBD would take the metadata and the disk, and drop the
     connection afterwards."""
     side, peer = asked.own_side, asked.peer_side
-    if side.volume.backing_size is None or not peer.volume.size or not peer.attached or _was_never_good(peer):
+    if side.volume.backing_size is None or not peer.volume.size or not peer.attached or was_never_good(peer):
         return None
     if _usable_kib(side, 1) >= peer.volume.size:
         return None
@@ -142,21 +143,7 @@ def _usable_kib(side: ResourceOnNode, peers: int) -> int:
     return size if side.volume.metadata_on else size - internal_metadata_kib(size, peers)
 
 
-def _was_never_good(side: ResourceOnNode) -> bool:
-    return side.volume.metadata is MetadataState.MISSING or (
-        side.identifiers is not None and side.identifiers.just_created
-    )
-
-
 # -- a disk that has data ----------------------------------------------------------------------------------------------
-
-
-def is_named_source_of_first_copy(asked: RuleContext, side: ResourceOnNode) -> bool:
-    """Whether cluster.toml says that this side has the data, and neither side was ever part of a pair."""
-    wanted = asked.wanted
-    return (
-        side.node == wanted.data_on and wanted.volume is None and all(map(_was_never_good, asked.resource_pair.sides))
-    )
 
 
 def _refuse_metadata_over_data(asked: RuleContext) -> Found:
@@ -165,7 +152,7 @@ def _refuse_metadata_over_data(asked: RuleContext) -> Found:
     wanted = asked.wanted
     data, other = sorted(asked.resource_pair.sides, key=lambda side: side.node != wanted.data_on)
     named = data.node == wanted.data_on and (asked.step.kind is MAKE_ROOM or asked.step.node == data.node)
-    if not named or data.volume.metadata is MetadataState.VALID or not _was_never_good(other):
+    if not named or data.volume.metadata is MetadataState.VALID or not was_never_good(other):
         return "a disk has been part of a pair, or cluster.toml does not name this one", Advice("look again", STATUS)
     if other.volume.holders or other.volume.contents is DiskContents.UNKNOWN:
         why = f"is in use by {', '.join(other.volume.holders)}" if other.volume.holders else "could not be read"

@@ -24,8 +24,9 @@ from states.model.state_enums import (
     TransitionTrigger,
 )
 from states.model.state_table import OnNodes, Row
-from states.model.step_definition import DISK, DRBD, ONE, RESOURCE, StepKind
+from states.model.step_definition import DISK, DRBD, ONE, RESOURCE, Purpose, StepKind
 from states.model.step_effects import PlannedStep, after_create_metadata
+from states.model.step_kinds import NamedDisk
 
 
 @frozen
@@ -33,13 +34,6 @@ class NewSize:
     """The size that a logical volume is to have."""
 
     kib: int
-
-
-@frozen
-class NamedDisk:
-    """A backing disk as cluster.toml names it."""
-
-    path: str
 
 
 def _after_enlarging(planned: PlannedStep) -> ClusterFacts:
@@ -79,6 +73,7 @@ ADD_METADATA = StepKind(
     works_on=DISK,
     rules=("same-sector-size", "metadata-behind-data", "dual-primary-gate"),
     pair_effect=after_create_metadata,
+    keeps_data=True,
 )
 ENLARGE_DISK = StepKind(
     "enlarge-disk",
@@ -89,6 +84,7 @@ ENLARGE_DISK = StepKind(
     rules=("room-on-every-disk", "grow-with-one-primary"),
     takes=NewSize,
     effect=_after_enlarging,
+    purpose=Purpose.GROW,
 )
 RESIZE = StepKind(
     "resize",
@@ -100,6 +96,7 @@ RESIZE = StepKind(
     works_on=DISK,
     rules=("room-on-every-disk", "grow-with-one-primary"),
     effect=_after_resize,
+    purpose=Purpose.GROW,
 )
 GROW_GROUP = StepKind(
     "grow-volume-group",
@@ -111,6 +108,7 @@ GROW_GROUP = StepKind(
     effect=lambda planned: planned.with_sides(
         lambda side: _with_room(side, physical_volume_kib=side.volume.size), *planned.wanted.nodes
     ),
+    purpose=Purpose.GROW,
 )
 EXTEND_VOLUME = StepKind(
     "extend-volume",
@@ -123,6 +121,7 @@ EXTEND_VOLUME = StepKind(
     effect=lambda planned: planned.with_sides(
         partial(_with_room, service_volume_kib=planned.step.arguments(NewSize).kib)
     ),
+    purpose=Purpose.GROW,
 )
 GROW_FILE_SYSTEM = StepKind(
     "grow-file-system",
@@ -135,6 +134,7 @@ GROW_FILE_SYSTEM = StepKind(
     effect=lambda planned: planned.with_sides(
         lambda side: _with_room(side, file_system_kib=side.volume.room.service_volume_kib or side.volume.size)
     ),
+    purpose=Purpose.GROW,
 )
 
 

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Decision, Goal, RefusalKind, Refused, RunState, Step
+from states.model.installation import Installation
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import Direction
 from states.model.state_table import Row, choose_row
 from states.planning.step_safety_gate import admit_steps
 from states.rules.rule_context_and_violation import advise_install_or_repair
 from states.subjects.fencing.all_arbiters import INSTALLERS
-from states.subjects.installation.facts import Installation
 from states.subjects.installation.steps import TABLE, ForCluster, setup_state
 
 

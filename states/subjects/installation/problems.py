@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from states.diagnosis.take_over_doubts import why_settings_differ
 from states.health.problem_kinds import NO_SUPERVISOR
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
@@ -17,18 +18,7 @@ PYTHON_REMOVED = ProblemKind("python-removed", Severity.WARNING)
 SETTINGS_DIFFER = ProblemKind("settings-differ", Severity.WARNING)
 
 
-def why_settings_differ(facts: ClusterFacts) -> str:
-    """Say whether the nodes differ in their cluster.toml or in their program; "" if in neither. A node that was away
-    during an `up` would serve with the earlier version."""
-    found = [node.installation for node in facts.nodes if node.installation]
-    if len({one.settings_digest for one in found} - {""}) > 1:
-        return "the nodes have different versions of cluster.toml"
-    if len({one.program_digest for one in found} - {""}) > 1:
-        return "the nodes have different versions of `orchestrate`"
-    return ""
-
-
-def installation_alarms(goal: Goal, facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Problem]:
+def alarms(goal: Goal, facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Problem]:
     """Yield the alarms about the supervisors that are installed on the nodes. `kept`: nodes in maintenance, or shutting
     down."""
     if goal.on_nodes and not kept and (what := why_settings_differ(facts)):

@@ -11,13 +11,13 @@ from attrs import frozen
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal
+from states.model.installation import Installation, Installed, NodeLogin, admission_digest, logins_digest
 from states.model.state_enums import (
     TransitionTrigger,
 )
 from states.model.state_table import OnNodes, Row
-from states.model.step_definition import NONE, StepKind
+from states.model.step_definition import NONE, Purpose, StepKind
 from states.model.step_effects import PlannedStep
-from states.subjects.installation.facts import Installation, Installed, NodeLogin, admission_digest, logins_digest
 
 
 @frozen
@@ -71,9 +71,12 @@ ADMIT_NODES = installing_kind(
     effect=lambda planned: _installed(planned, admits=admission_digest(node_logins(planned.facts)), keys_gone_from=""),
 )
 RUN_SUPERVISOR = installing_kind(
-    "start-supervisor", 300, effect=partial(_installed, settings=Installed.SAME, supervisor_runs=True)
+    "start-supervisor",
+    300,
+    effect=partial(_installed, settings=Installed.SAME, supervisor_runs=True),
+    purpose=Purpose.RUN_SUPERVISORS,
 )
-END_SUPERVISOR = installing_kind("remove-supervisor", 120, effect=_after_removal)
+END_SUPERVISOR = installing_kind("remove-supervisor", 120, effect=_after_removal, purpose=Purpose.END_SUPERVISORS)
 ARM_HAND_OVER = installing_kind("install-hand-over", 120, effect=partial(_installed, hand_over=Installed.SAME))
 END_HAND_OVER = installing_kind("remove-hand-over", 120, effect=partial(_installed, hand_over=Installed.NO))
 

@@ -21,7 +21,7 @@ from states.model.goal import (
     wait_for_answers,
 )
 from states.model.resource_on_node import ResourceOnNode
-from states.model.state_enums import ConnectionState, Direction, Layer, Role
+from states.model.state_enums import Direction, Layer, Role
 from states.model.state_table import choose_row
 from states.model.step_kinds import Action
 from states.planning.drbd_prerequisites import prerequisite_start_steps
@@ -138,10 +138,3 @@ def _decide_tie_breaker_stop(run: RunState, wanted: WantedResource, answer: Deci
 
 
 # -- what a plan expects of it -----------------------------------------------------------------------------------------
-
-
-def side_with_links_connected(side: ResourceOnNode) -> ResourceOnNode:
-    """The side once it is connected to the others."""
-    for one in side.connections:
-        side = side.changed_towards(one.peer, connection=ConnectionState.CONNECTED) if one.peer else side
-    return side

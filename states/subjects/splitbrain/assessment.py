@@ -403,3 +403,19 @@ def _pair_for_resource(goal: Goal, facts: ClusterFacts, resource: str) -> Pair:
 
 def _wanted_resource_by_name(goal: Goal, resource: str) -> WantedResource:
     return {one.name: one for one in goal.resources}[resource]
+
+
+def consents_without_person(goal: Goal, facts: ClusterFacts, wanted: WantedResource) -> tuple[Consent, ...]:
+    """Return the consent for a split brain that no human has to decide, if there is one. Either one side provably
+    changed nothing and no layer runs on it, or a supervisor has already begun the recovery."""
+    if wanted.node_pair_links:
+        return ()
+    pair = worst_pair(facts, wanted, RunLedger())
+    if pair.is_connected and not any(node.recoveries for node in facts.nodes):
+        return ()
+    known = resumable_recovery_record(goal, facts, wanted.name)
+    if known is not None:
+        return (known.consent,) if known.consent.by == NOTHING_CHANGED else ()
+    victim = find_victim_without_changes(pair, goal, facts)
+    found = build_consent(goal, facts, wanted.name, victim, NOTHING_CHANGED) if victim is not None else None
+    return (found,) if found is not None else ()

@@ -25,6 +25,7 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.size_format import format_size
 from states.model.state_enums import DiskState, Layer, Role
 from states.model.step_kinds import Action
+from states.rules.rule_context_and_violation import LVM_UNDER_DRBD, RuleContext, how_to_free_backing_disk
 from states.subjects.splitbrain.steps import DISCARD, DISCARD_COPY, DISCARDS, RECORD_CONSENT
 
 Found = tuple[str, str | Advice] | None
@@ -40,6 +41,11 @@ class DiscardContext:
     wanted: WantedResource
     goal: Goal
     ledger: RunLedger
+
+    @classmethod
+    def of(cls, asked: RuleContext) -> DiscardContext:
+        """The same question for the rules about lost changes, which are those of all volumes."""
+        return cls(asked.whole or asked.facts, asked.step, asked.wanted, asked.goal, asked.ledger)
 
     @property
     def operator_consent(self) -> Consent | None:
@@ -238,20 +244,6 @@ def refuse_if_third_node_primary(facts: ClusterFacts, wanted: WantedResource) ->
                 "same command again",
             )
     return None
-
-
-LVM_UNDER_DRBD = "orchestrate explain 'LVM under DRBD'"
-
-
-def how_to_free_backing_disk(side: ResourceOnNode) -> str:
-    """How to stop what uses a backing disk that DRBD does not have."""
-    mounts = side.volume.backing_mounts
-    unmount = f"save what was written there, which is on no other disk; then on {side.node}: umount {' '.join(mounts)}"
-    return (
-        unmount
-        if mounts
-        else f"stop what uses it on {side.node} (see `lsblk`). A volume group on that disk: vgchange -an NAME"
-    )
 
 
 def refuse_if_device_in_use(side: ResourceOnNode, resource: str) -> Found:

@@ -92,7 +92,6 @@ RECORD_CONSENT = StepKind(
     effect=_after_record,
     stage="Recording your choice on both nodes",
 )
-# this machine does it, not the node
 SAVE = StepKind(
     "save-changes",
     0,
@@ -105,6 +104,7 @@ SAVE = StepKind(
         "primary-first",
     ),
     stage="Saving the files that {node} has changed",
+    saves=True,
 )
 RECORD_ARCHIVE = StepKind(
     "record-archive", 30, of_recovery=True, rules=("one-victim",), takes=RecoveryRecord, effect=_after_record, stage=""
@@ -128,6 +128,8 @@ DISCARD = StepKind(
     pair_effect=_after_discard,
     history_words=("had {node} give up its copy of {about}", "have {node} give up its copy of {about}"),
     stage="Copying the other node's files over the changes of {node}",
+    discards=True,
+    may_lose_nothing=True,
 )
 # New metadata is the one way that works for unrelated disks, and with each DRBD. --discard-my-data would copy only the
 # marked blocks with DRBD 8.4, and `invalidate` does not help where no identifier is shared.
@@ -143,12 +145,18 @@ DISCARD_COPY = StepKind(
     pair_effect=after_create_metadata,
     history_words=DISCARD.history_words,
     stage="Copying the other node's whole disk to {node}",
+    discards=True,
 )
 DISCARDS = DISCARD, DISCARD_COPY
 FORGET = StepKind("forget-recovery", 30, of_recovery=True, leaves_drbd_alone=True, effect=_with_records, stage="")
 # until the manager's last monitor operation has ended
 PAUSE_MANAGER = StepKind(
-    "pause-manager", 150, leaves_drbd_alone=True, takes=ManagedAs, effect=partial(_with_manager, paused=True)
+    "pause-manager",
+    150,
+    leaves_drbd_alone=True,
+    takes=ManagedAs,
+    effect=partial(_with_manager, paused=True),
+    pauses_manager=True,
 )
 RESUME_MANAGER = StepKind(
     "resume-manager", 150, leaves_drbd_alone=True, takes=ManagedAs, effect=partial(_with_manager, paused=False)

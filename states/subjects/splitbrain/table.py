@@ -481,6 +481,7 @@ TABLE: tuple[Row, ...] = PLANNED + tuple(
 )
 
 MACHINES = {"recovery": (*TABLE, *ON_REQUEST)}
+TRACKED = {Recovery: TABLE}
 
 
 # -- the goal's cases --------------------------------------------------------------------------------------------------
@@ -517,3 +518,9 @@ CONSENT_RECORDED_STAGES = frozenset(
     {R.MANAGED, R.CONSENTED, R.VICTIM_EVACUATED, R.VICTIM_DEMOTED, R.SAVED, R.PREDICTED, R.DISCARDING}
 )
 STAGES_BEFORE_RECONNECT = CONSENT_RECORDED_STAGES | {R.ASSESSED, R.VICTIM_FENCED, R.SUSPECTED}
+
+
+def seen_states(run: RunState, wanted: WantedResource) -> dict[str, Recovery]:
+    """The stage of the resource's recovery, by the name of its machine. Empty if there is no recovery."""
+    case = recovery_case_for(run, wanted)
+    return {} if case is None else {f"recovery of {wanted.name}": current_recovery_stage(case)}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from states.diagnosis.failed_step import task_if_disk_has_failed
 from states.health.unserved import LOCKS_WAIT, SHARE_REFUSES, WRITES_WAIT
 from states.history.records import read_step_key
 from states.model.facts import ClusterFacts
@@ -25,7 +26,6 @@ from states.model.usual_errors import way_on
 from states.planning.plan import build_plan
 from states.planning.waiting_advice import advise_power_cut
 from states.subjects.symptoms.facts import STALL_SECONDS, BreakCause, ConnectionBreak, NodeSymptoms
-from states.subjects.symptoms.failed_step import task_if_disk_has_failed
 
 LOCK_WAIT_SECONDS = 60
 """After so long, an SMB client gives a request up."""

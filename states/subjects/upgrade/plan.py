@@ -11,6 +11,7 @@ from itertools import permutations
 
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.goal import Decision, Goal, Refused, RunState, Step, WantedResource, wait_for_answers
+from states.model.remedy import UP, Advice
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Role
 from states.model.state_table import choose_row
@@ -35,6 +36,14 @@ def next_node_to_upgrade(goal: Goal, facts: ClusterFacts) -> str | Refused:
     if (found := why_upgrade_cannot_begin(goal, facts)) is not None:
         return Refused("upgrade-is-possible", "upgrade to DRBD 9", *found)
     return min(old, key=lambda node: sum(side.role is Role.PRIMARY for _, side in node.sides)).name
+
+
+def advice_when_all_is_up(goal: Goal, facts: ClusterFacts) -> Advice | None:
+    """The next step if an upgrade is due."""
+    node = next_node_to_upgrade(goal, facts)
+    if isinstance(node, Refused):
+        return node.advice
+    return Advice("to take one node after the other to DRBD 9", UP) if node else None
 
 
 def decide_module_and_files(run: RunState) -> Decision | None:

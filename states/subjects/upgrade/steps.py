@@ -21,7 +21,7 @@ from states.model.state_enums import (
     TransitionTrigger,
 )
 from states.model.state_table import OnNodes, Row
-from states.model.step_definition import ALL, DISK, NONE, ONE, RESOURCE, StepKind
+from states.model.step_definition import ALL, DISK, NONE, ONE, RESOURCE, Purpose, StepKind
 from states.model.step_effects import PlannedStep, with_new_generation
 
 
@@ -43,7 +43,14 @@ def _after_rewriting(planned: PlannedStep) -> ClusterFacts:
 
 
 UNLOAD_MODULE = StepKind(
-    "unload-module", 60, NONE, ALL, manager_only=True, rules=("upgrade-is-possible",), effect=_after_unloading
+    "unload-module",
+    60,
+    NONE,
+    ALL,
+    manager_only=True,
+    rules=("upgrade-is-possible",),
+    effect=_after_unloading,
+    before_layer="module",
 )
 REWRITE_FILE = StepKind("rewrite-file", 60, NONE, manager_only=True, effect=_after_rewriting)
 CONVERT_METADATA = StepKind(
@@ -55,6 +62,7 @@ CONVERT_METADATA = StepKind(
     works_on=DISK,
     rules=("metadata-fits-drbd", "no-lvm-under-drbd"),
     effect=lambda planned: planned.with_sides(lambda side: side.changed(metadata_of="")),
+    purpose=Purpose.UPGRADE,
 )
 RENEW_IDENTIFIER = StepKind(
     "renew-identifier", 30, ONE, RESOURCE, effect=lambda planned: planned.with_sides(with_new_generation)

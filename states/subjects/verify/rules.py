@@ -2,34 +2,14 @@
 
 from __future__ import annotations
 
-from attrs import frozen
-
 from states.machines.resource_pair import Pair
 from states.model.facts import ClusterFacts, DrbdGeneration
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import advise_decision
 from states.model.state_enums import DiskState, ReplicationState, Role
+from states.model.verify_record import VerifyResult
 
 BLOCKS_DIFFER = ProblemKind("blocks-differ", Severity.CRITICAL)
-
-
-@frozen
-class VerifyResult:
-    """A verify that came to its end. `at`: when, seconds since the epoch; `node`: where it ran; `blocks` of 4 KiB
-    differ. `generation`: of the DRBD that compared them, "" where that was not written down."""
-
-    resource: str
-    at: float
-    node: str
-    blocks: int
-    generation: str = ""
-
-    @property
-    def repair_instructions(self) -> str:
-        """What to type where blocks differ."""
-        if self.generation in (DrbdGeneration.V84.value, DrbdGeneration.V9.value):
-            return f"orchestrate verify {self.resource} --repair NODE, where NODE is the node with the wrong data"
-        return "decide which node has the wrong data, and repair its copy: orchestrate explain 'suspect'"
 
 
 def blocks_differ_alarm(found: VerifyResult) -> Problem:

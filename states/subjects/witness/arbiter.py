@@ -6,16 +6,15 @@ from collections.abc import Iterator
 
 from states.machines.layer_state import node_to_run_service
 from states.model.arbiter import Arbiter, ArbiterWords
-from states.model.copy_age import has_served_alone
+from states.model.copy_age import has_served_alone, has_ticket
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
+from states.model.fencing_arbiter import Failover, FencingArbiter
 from states.model.goal import RunState, Step, WantedResource
 from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.state_enums import Role
-from states.subjects.fencing.fencing_arbiter import Failover, FencingArbiter
-from states.subjects.fencing.tickets import has_ticket
+from states.model.witness import RoundOutcome
 from states.subjects.witness import problems
-from states.subjects.witness.facts import RoundOutcome
 from states.subjects.witness.plan import next_round_step
 
 

@@ -7,14 +7,14 @@ from enum import Enum
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal
+from states.model.installation import Installed
 from states.model.state_enums import (
     TransitionTrigger,
 )
 from states.model.state_table import OnNodes, Row, choose_row
 from states.model.step_effects import PlannedStep
-from states.subjects.installation.facts import Installed
+from states.model.witness import NO_WITNESS, GuardFacts, WatchdogKind
 from states.subjects.installation.steps import digest_if_all_logins_known, installing_kind
-from states.subjects.witness.facts import NO_WITNESS, GuardFacts, WatchdogKind
 
 
 def _after_guard_start(planned: PlannedStep) -> ClusterFacts:

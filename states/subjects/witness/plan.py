@@ -6,7 +6,7 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, Step
 from states.model.state_enums import DiskState, Role
 from states.model.state_table import choose_row
-from states.subjects.witness.facts import winners_wait_seconds
+from states.model.witness import winners_wait_seconds
 from states.subjects.witness.steps import JOIN_ROUND, Round
 from states.subjects.witness.table import PRIMARY, TABLE, Rounds
 

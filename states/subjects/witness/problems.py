@@ -10,8 +10,8 @@ from states.health.problem_kinds import NO_GUARD
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_edit
+from states.model.witness import GuardFacts, WatchdogKind, WatchdogLimit, WitnessFault
 from states.rules.invariants import BOOT_SECONDS
-from states.subjects.witness.facts import GuardFacts, WatchdogKind, WatchdogLimit, WitnessFault
 
 NO_WITNESS = ProblemKind("no-witness", Severity.WARNING)
 MISPLACED = ProblemKind("witness-depends-on-node", Severity.WARNING)

@@ -1,13 +1,13 @@
-"""Rules that keep two nodes from both winning at the witness (`states.subjects.witness.facts`)."""
+"""Rules that keep two nodes from both winning at the witness (`states.model.witness`)."""
 
 from __future__ import annotations
 
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskState, Layer, Role
+from states.model.witness import GIVEN_ROUND, RoundOutcome
+from states.model.write_guards import describe_quorum_fencing_drift
 from states.rules.rule_context_and_violation import RuleContext, SafetyRule
-from states.subjects.drift.facts import describe_quorum_fencing_drift
-from states.subjects.witness.facts import GIVEN_ROUND, RoundOutcome
 from states.subjects.witness.steps import GIVE_ROUND, JOIN_ROUND, OPEN_ROUND, Round
 
 Found = tuple[str, Advice] | None

@@ -8,8 +8,8 @@ from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.step_definition import ALL, ITSELF, NONE, StepKind
 from states.model.step_effects import PlannedStep
+from states.model.witness import GIVEN_ROUND, RoundOutcome
 from states.subjects.fencing.steps import with_victim_off
-from states.subjects.witness.facts import GIVEN_ROUND, RoundOutcome
 
 
 @frozen

@@ -1,4 +1,4 @@
-"""The machine of the pair's round at the witness (`states.subjects.witness.facts`).
+"""The machine of the pair's round at the witness (`states.model.witness`).
 
 The standby leaves its round first and joins the new one last, so the Primary has one all the while.
 """

@@ -6,11 +6,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from attrs import frozen
-
 from orchestrator.subjects.splitbrain.assess import assess_resources
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot
-from orchestrator.web.cluster_json import command_with_config_path, remedy_text_and_commands
+from orchestrator.web.cluster_json import WallAndMonotonicTime, command_with_config_path, remedy_text_and_commands
 from orchestrator.web.topology_json import nodes_to_json
 from states.model.facts import ClusterFacts
 from states.model.remedy import RUN_AGAIN_TEXT
@@ -22,16 +20,9 @@ from states.watch.cluster_snapshot import ClusterSnapshot
 Document = dict[str, Any]
 
 
-@frozen
-class WallAndMonotonicTime:
-    """The same moment twice: seconds since the epoch, and of this process's own clock, in which facts are dated."""
-
-    wall: float
-    own: float
-
-    def to_wall_time(self, own: float) -> float:
-        """Seconds since the epoch of a moment of the own clock."""
-        return self.wall - self.own + own
+def page_parts(shown: PublishedSnapshot, now: WallAndMonotonicTime) -> Document:
+    """This subject's parts of a cluster's page. They are asked for only when the facts have changed."""
+    return {"splits": split_brains_to_json(shown, now)}
 
 
 def split_brains_to_json(shown: PublishedSnapshot, now: WallAndMonotonicTime) -> list[Document]:

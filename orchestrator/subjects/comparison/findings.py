@@ -10,9 +10,16 @@ from functools import partial
 from attrs import evolve
 
 from orchestrator.config import Config
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each, call_node, output_of
 from orchestrator.subjects.comparison.parse import parse_exports, parse_samba_sections
-from orchestrator.subjects.comparison.run import LIMIT_SECONDS, ComparedServer, replicated_mounts, what_is_served
+from orchestrator.subjects.comparison.run import (
+    LIMIT_SECONDS,
+    ComparedServer,
+    compare_nodes,
+    replicated_mounts,
+    what_is_served,
+)
 from orchestrator.subjects.shares.trial import try_own_shares
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
@@ -160,3 +167,9 @@ def _export_offers(config: Config, said: OutputSections) -> Iterator[Offer]:
             leads_on = any(one.startswith(f"{path}/") for one in (*in_files, *replicated_mounts(config)))
             is_root = leads_on and not options.isdisjoint(("fsid=0", "fsid=root"))
             yield Offer(f"the export {path}", path, "rw" in options, path not in in_files, is_only_root=is_root)
+
+
+async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
+    """Where the nodes differ, and what is wrong with what they offer to clients."""
+    differences = await compare_nodes(remote.transport, remote.config, facts)
+    return [*differences, *await offer_findings(remote.config, remote.transport, facts)]

@@ -14,18 +14,20 @@ import anyio
 from attrs import Factory, define, frozen
 
 from orchestrator.backoff import backoff_seconds
+from orchestrator.config import Config
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.subjects.rehearsal.dependencies import BEGAN, ENDED, DependencyComparer, find_changed_units
 from orchestrator.subjects.rehearsal.marker import MarkerComparer, old_copy_failure
 from orchestrator.subjects.rehearsal.node_calls import TrialRunner
 from orchestrator.subjects.rehearsal.record import format_record, write_record
 from orchestrator.subjects.rehearsal.system_changes import SystemChanges
-from orchestrator.subjects.rehearsal.system_disk import keep_reserve
 from orchestrator.subjects.rehearsal.trials import Pace, Trial, trials_of_node
+from orchestrator.supervisor.system_disk import keep_reserve
 from orchestrator.text.node_records import RECORD_PATHS
+from orchestrator.transport import Transport
+from states.diagnosis.take_over_doubts import rehearsal_of
+from states.model.installation import FailedTrial
 from states.model.state_enums import DiskState, Role
-from states.subjects.rehearsal.facts import FailedTrial
-from states.subjects.rehearsal.problems import rehearsal_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 ROUND_SECONDS, THOROUGH_SECONDS = 50.0, 900.0
@@ -283,3 +285,11 @@ class Rehearser:
             yield
         except OSError as error:
             self.log.warning("rehearsal_not_written", seen=str(error))
+
+
+async def run_on_node(
+    config: Config, transport: Transport, host: str, latest: Callable[[], ClusterSnapshot | None], log: Any
+) -> None:
+    """Rehearse for as long as this node's supervisor runs, whether it leads or stands by."""
+    if config.supervise.rehearses:
+        await Rehearser(TrialRunner(config, transport), host, latest, log).run()

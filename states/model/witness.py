@@ -11,7 +11,7 @@ from enum import Enum
 
 from attrs import frozen
 
-from states.subjects.installation.facts import Installed
+from states.model.installation import Installed
 
 GIVEN_ROUND = "given"
 """The round of a Primary while the witness is lost. It is won from the start, and the other node has none."""

@@ -2,8 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import Any
+
+from orchestrator.config import Config
+from orchestrator.subjects.fencing import all_arbiters
+from orchestrator.text.output_sections import OutputSections
 from states.model.facts import PendingFenceFact
 from states.model.past_fence import LinkFault, PastFence
+
+LOOK_SCRIPT = all_arbiters.LOOK_SCRIPT
+
+
+def facts_reader(_config: Config | None, _node: str) -> Callable[[OutputSections], dict[str, Any]]:
+    """Return the function that reads this subject's fields of NodeFacts."""
+    return lambda sections: {
+        "fencing": parse_fencing_records(sections.get("fencing") or ""),
+        "last_fence": parse_last_fence(sections.get("last-fence") or ""),
+    }
 
 
 def parse_fencing_records(text: str) -> tuple[PendingFenceFact, ...]:

@@ -4,7 +4,7 @@ file prints it."""
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 from attrs import evolve, frozen
@@ -17,7 +17,10 @@ from orchestrator.subjects.installation.hand_over import hand_over_files
 from orchestrator.subjects.installation.settings import settings_digest
 from orchestrator.subjects.rehearsal.record import parse_record
 from orchestrator.text.output_sections import OutputSections, parse_seconds
-from states.subjects.installation.facts import Installation, Installed, NodeLogin, NodePlatform, RebootNote
+from orchestrator.text.read_shell_scripts import read_scripts
+from states.model.installation import Installation, Installed, NodeLogin, NodePlatform, RebootNote
+
+LOOK_SCRIPT = read_scripts("subjects/installation/look.sh")
 
 
 @frozen(slots=False, eq=False)
@@ -43,6 +46,11 @@ class ExpectedInstallation:
     def hand_over(self) -> str:
         """The digest of this node's script and unit."""
         return content_digest(hand_over_files(self.config, self.node))
+
+
+def facts_reader(config: Config | None, node: str) -> Callable[[OutputSections], dict[str, Any]]:
+    """Return the function that reads this subject's fields of NodeFacts."""
+    return partial(installation_facts, expected=None if config is None else ExpectedInstallation(config, node))
 
 
 def installation_facts(sections: OutputSections, expected: ExpectedInstallation | None) -> dict[str, Any]:

@@ -19,6 +19,7 @@ from states.model.goal import RunLedger, RunState, Step
 from states.model.resource_on_node import DrbdVolume
 from states.model.size_format import format_size
 from states.model.state_enums import Direction
+from states.model.step_kinds import NamedDisk
 from states.model.usual_errors import way_on
 from states.planning.step_safety_gate import refuse_if_rule_violated
 from states.rules.node_reachability import (
@@ -28,7 +29,7 @@ from states.rules.node_reachability import (
     task_to_switch_on,
 )
 from states.subjects.growth.rules import BLANK
-from states.subjects.growth.steps import TABLE, WIPE, NamedDisk, Size
+from states.subjects.growth.steps import TABLE, WIPE, Size
 
 
 @frozen

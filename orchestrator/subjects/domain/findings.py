@@ -6,6 +6,7 @@ from attrs import field, frozen
 
 from orchestrator.config import Config
 from orchestrator.errors import RefusedError, StepFailedError
+from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.subjects.domain.node_calls import DomainNodes, last_line
 from orchestrator.subjects.domain.section import OTHER_IDS
 from states.model.facts import ClusterFacts
@@ -100,3 +101,8 @@ async def _make_account(nodes: DomainNodes, seen: DomainOnNode, member: tuple[st
         cost = "Another server that uses this account would lose the domain. To avoid that, change `name` in [samba]"
         advice = Advice("to take the account", (*JOIN, "--user", request.user, "--reuse-account"), cost=cost)
         raise RefusedError(Refused(ACCOUNT_EXISTS, f"join as {wanted.server}", f"the domain has {account}", advice))
+
+
+async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list[Problem]:
+    """What `check` says about the domain."""
+    return await domain_findings(DomainNodes(remote.config, remote.transport, serving_by_node(remote.config, facts)))

@@ -11,11 +11,11 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import Factory, define, field
 
-from orchestrator.node.run_health_checks import run_health_check_round
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import run_program
 from orchestrator.remote_command import Command
 from orchestrator.subjects.service.health_checks import SMB_PORT, HealthCheck, checked_addresses, health_checks_of
+from orchestrator.subjects.service.run_health_checks import run_health_check_round
 from orchestrator.subjects.service.section import ServiceSection
 from orchestrator.supervisor.observe.stalls import KEPT_STALLS, AddressSilenceDetector
 from orchestrator.text.read_shell_scripts import read_scripts

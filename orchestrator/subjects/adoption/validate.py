@@ -14,11 +14,11 @@ from orchestrator.config.assumed_default import AssumedDefault, Safeguard
 from orchestrator.config.mount_options import NO_CTDB_LOCK
 from orchestrator.config.sections import FREEZE, Config
 from orchestrator.subjects.exports.section import SUBTREE_CHECK, checks_subtree
-from orchestrator.subjects.shares.section import EVERY_USER, USUAL_ADMINS
-from orchestrator.subjects.shares.validate import option_id, why_no_new_share
+from orchestrator.subjects.shares.section import EVERY_USER, USUAL_ADMINS, option_id
+from orchestrator.subjects.shares.validate import why_no_new_share
 
 
-def apply_safe_defaults(config: Config) -> Config:
+def with_defaults(config: Config) -> Config:
     """Fill in the safeguards that cluster.toml leaves out. The shares have their places already."""
     if config.cluster.uses_cman:
         return config

@@ -1,16 +1,13 @@
-"""Why a take-over that the plan allows may fail. That withdraws the promise and raises an alarm.
-
-Only an old copy also forbids something.
-"""
+"""Why a take-over that the plan allows may fail. That withdraws the promise and raises an alarm, but forbids nothing."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from states.model.facts import ClusterFacts, NodeFacts
+from states.model.installation import STALE_SECONDS, FailedTrial, Rehearsal
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_repair
-from states.subjects.rehearsal.facts import STALE_SECONDS, FailedTrial, Rehearsal
 
 NOT_READY = ProblemKind("not-ready", Severity.WARNING)
 SILENT_SUPERVISOR = ProblemKind(NOT_READY.code, Severity.WARNING, must_last_seconds=180.0)
@@ -63,16 +60,6 @@ def is_still_checking(node: NodeFacts) -> bool:
     return found is not None and not found.complete and not _failures_of_take_over(node)
 
 
-def old_copy(node: NodeFacts, resource: str) -> tuple[str, Advice] | None:
-    """Return the evidence that this node's disk has gone back in time, and the advice for while its peer runs. None if
-    there is no evidence."""
-    found = node.installation.rehearsal if node.installation else None
-    for one in found.failures if found else ():
-        if one.old_copy_of == resource:
-            return f"{node.name} {one.what}", advise_repair(node.name, f"on {node.name}, {one.task}", UP)
-    return None
-
-
 def doubt_about_going_on(node: NodeFacts) -> str:
     """Why this Primary may stay frozen without its peer."""
     return next((f"{node.name} {one.what}: {one.said}" for one in failed_trials(node) if one.freezes), "")
@@ -88,3 +75,14 @@ def rehearsal_problems(facts: ClusterFacts, kept: frozenset[str] = frozenset()) 
             when = "after its next boot" if first.at_boot else "without its peer"
             what = f"{node.name} may not serve {when}, because it {first.what}"
             yield Problem(SILENT_SUPERVISOR if first is NO_RESULT else NOT_READY, node.name, what, first.said, advice)
+
+
+def why_settings_differ(facts: ClusterFacts) -> str:
+    """Say whether the nodes differ in their cluster.toml or in their program; "" if in neither. A node that was away
+    during an `up` would serve with the earlier version."""
+    found = [node.installation for node in facts.nodes if node.installation]
+    if len({one.settings_digest for one in found} - {""}) > 1:
+        return "the nodes have different versions of cluster.toml"
+    if len({one.program_digest for one in found} - {""}) > 1:
+        return "the nodes have different versions of `orchestrate`"
+    return ""

@@ -10,11 +10,11 @@ from attrs import evolve
 
 from states.diagnosis.formatting import join_with_and
 from states.model.facts import ClusterFacts
+from states.model.installation import Installed
 from states.model.remedy import UP, Advice
 from states.model.state_enums import Role
 from states.model.supervisor_status import SupervisorIdentity, SupervisorStatus, describe_supervisor_status
 from states.rules.jobs import seen_nightly_job
-from states.subjects.installation.facts import Installed
 
 LEAVING_UNSEEN, ELSEWHERE, STANDING_BY, SERVING, LEAVING = range(5)
 """Places of a supervisor, the best first. LEAVING_UNSEEN: its node shuts down, and the leader has no login there. It
@@ -31,14 +31,9 @@ def rank_of_host(facts: ClusterFacts, host: str) -> int:
     return SERVING if any(side.role is Role.PRIMARY for _, side in node.sides) else STANDING_BY
 
 
-def leaders_seen(facts: ClusterFacts) -> frozenset[SupervisorIdentity]:
-    """The supervisors that have the lock of a node that answers."""
-    return frozenset(node.watcher for node in facts.nodes if node.reachable and node.watcher is not None)
-
-
 def is_lead_free(facts: ClusterFacts) -> bool:
     """Whether a node answers, and no supervisor holds the lock on any node that answers."""
-    return any(node.reachable for node in facts.nodes) and not leaders_seen(facts)
+    return any(node.reachable for node in facts.nodes) and not facts.leaders
 
 
 def is_leader_only_late(facts: ClusterFacts, host: str) -> bool:
@@ -56,7 +51,7 @@ def leader_to_replace(facts: ClusterFacts, host: str, digest: str) -> Supervisor
     """Return the leader that a supervisor on `host` should take the lead from, or None. A supervisor with another
     cluster.toml only observes, and no supervisor interrupts a repair or a command. The nightly update runs in the
     leader, so only a shutdown takes the lead from it."""
-    leaders = leaders_seen(facts)
+    leaders = facts.leaders
     if len(leaders) != 1 or any(node.lease_holder for node in facts.nodes):
         return None
     nightly = seen_nightly_job(facts)
@@ -88,7 +83,7 @@ def supervisor_status_of_nodes(facts: ClusterFacts, digest: str) -> SupervisorSt
         return SupervisorStatus(
             True, None, f"A supervisor runs on {join_with_and(own)}, and is about to start watching."
         )
-    leads_on_node = any(one.host in own for one in leaders_seen(facts))
+    leads_on_node = any(one.host in own for one in facts.leaders)
     if leads_on_node and found.same_file is False:
         return evolve(found, advice=Advice("to give the nodes this cluster.toml", UP))
     return found

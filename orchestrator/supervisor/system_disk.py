@@ -64,7 +64,7 @@ def _is_read_only(folder: str) -> bool:
 async def cover_read_only_folders() -> None:
     """Does nothing while our records can be written. Raises OSError."""
     if _is_read_only(STATE):
-        argv = ("sh", "-c", read_scripts("subjects/rehearsal/read_only_disk.sh"), "sh", *FOLDERS)
+        argv = ("sh", "-c", read_scripts("supervisor/read_only_disk.sh"), "sh", *FOLDERS)
         done = await anyio.run_process(argv, stdin=subprocess.DEVNULL, check=False)
         if done.returncode:
             raise OSError(done.stderr.decode(errors="replace").strip())

@@ -11,7 +11,7 @@ from functools import lru_cache
 
 from attrs import frozen
 
-from orchestrator.subjects.firewall.firewalld import Packet, firewalld_verdict, interface_towards
+from orchestrator.firewall.firewalld import Packet, firewalld_verdict, interface_towards
 from states.model.state_enums import Layer
 
 
