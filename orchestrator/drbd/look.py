@@ -45,6 +45,7 @@ SCRIPT = read_scripts(
     "drbd/look_disk.sh",
     "drbd/look_growth.sh",
     "drbd/look_room.sh",
+    "subjects/disk/sizes.sh",
 )
 
 

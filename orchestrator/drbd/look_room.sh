@@ -1,7 +1,7 @@
 # Sizes below and above a DRBD device, as far as cluster.toml has a `size` or `data_on`.
 # $sized has " MINOR=KIB,NEW,VOLUME " for each such device. KIB: the wished size of its disk, or 0. NEW: yes with `data_on`.
 # VOLUME: the logical volume above it that a service mounts, or "-".
-# Needs: node/look.sh
+# Needs: drbd/look_disk.sh node/look.sh subjects/disk/sizes.sh
 look_room() { # NAME MINOR DISK: at the end of `look_resource`, whose variables it reads
 	case ${sized:-} in *" $2="*) ;; *) return 0 ;; esac
 	wish=${sized##*" $2="} wish=${wish%% *}
@@ -10,16 +10,10 @@ look_room() { # NAME MINOR DISK: at the end of `look_resource`, whose variables 
 	[ -b "$3" ] && read -r sectors <"$sys/size" || return 0
 	case $wish in *,yes,*) case ${gi:-${found:-}} in 000000000000000[45]:*) new_pair=yes ;; ????????????????:*) ;; *) new_pair=yes ;; esac ;; esac
 	[ "$new_pair" = no ] || data_on_disk "$3"
-	[ "$new_pair$attached" != yesno ] && [ $((sectors / 2)) -ge "${wish%%,*}" ] ||
-		timeout -k 1 10 lvs --noheadings --nosuffix --units b --separator '|' -o vg_name,lv_name,vg_free,pool_lv "$3" 2>/dev/null |
-		while read -r line; do printf 'below %s\n' "$line"; look_pool "${line%%|*}" "${line##*|}"; done
+	[ "$new_pair$attached" != yesno ] && [ $((sectors / 2)) -ge "${wish%%,*}" ] || look_volume_below "$3"
 	# Without its peer a Primary may be frozen, and whoever reads its device then hangs.
 	[ "$linked" = yes ] && [ "${wish%%,*}$mounts_from" != 0- ] && read -r sectors <"/sys/class/block/drbd$2/size" || return 0
 	look_above "$2" "$sectors" "$mounts_from"
-}
-
-look_pool() { # GROUP POOL: POOL is empty for a thick volume
-	[ -z "$2" ] || printf 'pool %s\n' "$(timeout -k 1 10 lvs --noheadings --nosuffix --units b -o lv_size "$1/$2" 2>/dev/null)"
 }
 
 # MINOR: the smallest write of each file system that is mounted from it. $mixed has " MINOR " for each device with `accept_mixed_sectors`.
@@ -48,27 +42,6 @@ data_on_disk() { # DISK: "data KIND KIB" of the file system on it. Without KIB i
 	LVM2_member) printf 'data %s %s\n' "$data_kind" "$(lvm_data_kib "$1")" ;;
 	?*) printf 'data %s %s\n' "$data_kind" "$(file_system_kib "$data_kind" "$1" "$1")" ;;
 	esac
-}
-
-lvm_data_kib() { # DISK: the size in its label, which includes metadata at the end, or the end of its last extent if that lies further
-	[ "$(dd if="$1" bs=8 skip=64 count=1 2>/dev/null)" = LABELONE ] && labelled=$(od -An -t u8 --endian=little -j 576 -N 8 "$1") || return 0
-	with_lvm_on "$1" timeout -k 1 10 pvs --nolocking --noheadings --nosuffix --units b -o pv_size,pe_start,pv_pe_count "$1" 2>/dev/null | {
-		read -r used start extents || exit 0
-		[ "$extents" = 0 ] || used=$((used + start))
-		[ "$used" -ge $((labelled)) ] || used=$((labelled))
-		printf '%s' $(((used + 1023) / 1024))
-	}
-}
-
-with_lvm_on() { # DISK COMMAND...: LVM sees this disk alone. By its own settings it skips logical volumes, and what a filter hides
-	lvm_folder=/run/orchestrate.lvm.$$
-	mkdir -p $lvm_folder && printf 'devices { scan_lvs = 1 hints = "none" global_filter = [ "a|^%s$|", "r|.*|" ] }\n' \
-		"$(readlink -f "$1")" >$lvm_folder/lvm.conf || return
-	shift
-	(export LVM_SYSTEM_DIR="$lvm_folder"; "$@")
-	set -- $?
-	rm -rf $lvm_folder
-	return "$1"
 }
 
 look_above() { # MINOR SECTORS VOLUME: what stands on the device
@@ -104,13 +77,6 @@ remembered() {
 	memo_said=$("$@")
 	printf '%s' "$memo_said"
 	[ -z "$memo_said" ] || { printf '%s %s\n' "$memo_for" "$memo_said" >"$memo"; } 2>/dev/null
-}
-
-physical_volume_kib() { # DEVICE: up to the end of its last extent
-	timeout -k 1 10 pvs --nolocking --noheadings --nosuffix --units b -o pv_size,pe_start,vg_extent_size "$1" 2>/dev/null | {
-		# it can grow only by whole extents, so one more counts as used
-		read -r used start extent && printf '%s' $(((used + start + extent) / 1024))
-	}
 }
 
 file_system_kib() { # KIND DEVICE PLACE: nothing for a kind that is not known here, or if its tool is missing

@@ -13,7 +13,7 @@ from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.health.boot_facts import BackingDiskSeenByLvm, BootFacts, BootUnit, FstabLine, SysvRcLink
 
-SCRIPT = read_scripts("node/look_boot.sh")
+SCRIPT = read_scripts("node/look_boot.sh", "subjects/disk/look_boot.sh")
 Properties = dict[str, list[str]]
 
 

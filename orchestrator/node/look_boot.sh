@@ -1,9 +1,8 @@
-# What a boot of this node would start, and in which order: for `check` only, so it may take a second. Reads only. Sent after
-# the looks at the node and its layers, whose `say`, `have`, `resolve` and `is_suspended` it uses.
+# What a boot of this node would start, and in which order: for `check` only, so it may take a second. Reads only.
 # Arguments: MOUNT... -- then for each resource NAME MINOR DISK. $clustered: the smb.conf of shares that several nodes serve; $shared: mounts
 # that Samba serves; $ports: DRBD's, a filter as `ss` takes it.
 # grep filters long outputs, because a shell reads a pipe byte by byte. The limits are for a busy node: systemd was seen to take more than 10 s for its answer.
-# Needs: drbd/look_disk.sh layers/look.sh node/look.sh node/look_managers.sh subjects/cluster/look.sh firewall/look.sh subjects/gfs2/look.sh subjects/samba/look.sh
+# Needs: firewall/look.sh layers/look.sh node/look.sh node/look_managers.sh subjects/cluster/look.sh subjects/disk/look_boot.sh subjects/gfs2/look.sh subjects/samba/look.sh
 look_boot() {
 	say init
 	if [ -d /run/systemd/system ]; then printf 'systemd\n'; else printf 'sysv\n'; fi
@@ -57,25 +56,4 @@ look_selinux() { # MOUNT...: may smbd use what is mounted there. These files hav
 	while read -r _ where _; do
 		case " $* " in *" $where "*) [ $stopped = yes ] || aside stat -c 'label %C %n' "$where" ;; esac
 	done </proc/mounts
-}
-
-sees_backing() { # NAME MINOR DISK: what LVM knows of the disk below DRBD; nothing, if it is hidden from it
-	say lvm "$1"
-	have pvs || { printf 'no LVM\n'; return; }
-	is_suspended "$2" && { printf 'suspended\n'; return; }
-	resolve "$3"
-	printf 'disk %s\n' "$disk"
-	seen=$(pvs_of vg_autoactivation "$disk") # a name that LVM has known since 2.03.12
-	case $seen in *nrecognised*) seen=$(pvs_of vg_attr "$disk") ;; esac
-	printf '%s\n' "$seen"
-	group=${seen#*"$disk|"} # of a disk that LVM sees twice, here and through DRBD, pvs does not show the lock type
-	case $group in "$seen" | '|'*) ;; *'||'*) printf 'lock %s\n' "$(lock_type "${group%%|*}")" ;; esac
-}
-
-lock_type() { # GROUP
-	timeout -k 1 30 vgs --config global/use_lvmlockd=1 --nolocking --noheadings -o vg_lock_type "$1" 2>/dev/null
-}
-
-pvs_of() { # FIELD DISK; a shared group is shown only where the lock daemon is configured
-	timeout -k 1 30 pvs --config global/use_lvmlockd=1 --nolocking --noheadings --separator '|' -o "pv_name,vg_name,vg_lock_type,$1" "$2" 2>&1
 }

@@ -22,8 +22,8 @@ from orchestrator.subjects.shares.top_folders import tend_top_folders
 from orchestrator.subjects.shares.top_on_node import WINDOWS_ACL
 from orchestrator.subjects.versions import on_node, places
 from orchestrator.subjects.versions.copy_back import Changes, CopyBack
+from orchestrator.subjects.versions.node_tools import sync_paths
 from orchestrator.subjects.versions.settings import VersionedMount
-from orchestrator.subjects.versions.store import sync_paths
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.subjects.ransomware.incident import RansomwareIncident
 from tests.backup.office_support import started_office

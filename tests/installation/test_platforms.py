@@ -25,7 +25,7 @@ from orchestrator.subjects.installation.wheels import tag_fits
 from orchestrator.text.output_sections import OutputSections
 from states.model.installation import NodePlatform
 from states.planning.plan import build_plan
-from states.subjects.installation.problems import installation_alarms
+from states.subjects.installation.problems import alarms as installation_alarms
 from states.subjects.installation.steps import COPY_PROGRAM
 from tests.installation.settings_support import SERVICE, written
 from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, bare, changed, installed, repaired, with_tickets

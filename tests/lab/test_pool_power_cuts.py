@@ -11,7 +11,7 @@ import pytest
 
 from fixtures.lab import LabSpec
 from fixtures.lab.layout import GFS2_PACKAGES
-from orchestrator.subjects.versions.store import CHECK_OPTIONS
+from orchestrator.subjects.disk.thin_pool import CHECK_OPTIONS
 from tests.lab.cluster import N1, booted
 from tests.lab.task_pages import DOCS
 

@@ -145,3 +145,20 @@ def test_a_script_declares_the_scripts_whose_functions_it_calls(name):
     declared = {need: functions_of(need) for need in needs_of(name)}
     assert not calls - set().union(*declared.values())
     assert not [need for need, functions in declared.items() if not functions & calls]
+
+
+LVM_COMMAND = re.compile(
+    r"lvm|lvmconfig|(?:lv|vg|pv)(?:s|change|convert|create|extend|move|reduce|remove|rename|resize)"
+)
+RUN_LVM = ("subjects/disk/", "subjects/gfs2/", "subjects/rhcs/", "subjects/service/", "subjects/setup/")
+
+
+def test_only_the_disk_and_the_stacks_run_lvm():
+    words = {
+        name: re.sub("|".join(NO_COMMANDS), " ", text, flags=re.DOTALL | re.MULTILINE) for name, text in PARTS.items()
+    }
+    running = {name for name, text in words.items() if re.search(rf"(?<![\w/.-])(?:{LVM_COMMAND.pattern}) +-", text)}
+    calls = re.compile(rf'\w\(\s*"(?:{LVM_COMMAND.pattern})",')
+    running |= {str(path.relative_to(PRODUCT)) for path in PRODUCT.rglob("*.py") if calls.search(path.read_text())}
+    assert "subjects/disk/thin_pool.py" in running
+    assert not {name for name in running if not name.startswith(RUN_LVM)}

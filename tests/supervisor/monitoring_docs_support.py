@@ -9,11 +9,10 @@ from states.subjects.symptoms.problems import ALARM_KINDS
 
 ROOT = Path(__file__).parents[2]
 ONLY_FOR_CHECK = re.compile(
-    r"cli/check|probes/(?!probe_alarms)|_findings|boot_|client_access|corosync_token|fence_handler_limits|drift/|symptoms/|comparison/|domain/"
+    r"cli/check|probes/(?!probe_alarms)|findings|boot_|client_access|corosync_token|fence_handler_limits|drift/|symptoms/|comparison/|domain/"
     r"|connections/|shares/|discovery/|gfs2/|preparation/"
 )
 WEAK_SET_UPS = {
-    "default-not-in-force",
     "disk-unknown",
     "disk-worn",
     "exports-left",
@@ -25,6 +24,7 @@ WEAK_SET_UPS = {
     "mount-top-open",
     "mounted-sync",
     "quota-user-unknown",
+    "recovery-unread",
     "risky-setting",
     "shares-untried",
     "usual-clients-refused",

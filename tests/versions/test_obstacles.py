@@ -17,6 +17,7 @@ from attrs import evolve
 from fixtures.situations import HERE, WANTED, load, pair
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.probes.probe import Question
+from orchestrator.subjects.disk import thin_pool
 from orchestrator.subjects.versions import convert, on_node, places, probe, store, take
 from orchestrator.subjects.versions.reports import NodeAnswer
 from orchestrator.subjects.versions.section import VersionsSection
@@ -62,7 +63,7 @@ def test_an_xfs_is_mounted_with_the_quotas_that_it_had(tmp_path, monkeypatch, ve
 def test_deleting_all_versions_leaves_no_unfinished_snapshot(monkeypatch, chosen, removes_unfinished):
     finished, unfinished = places.snapshot_name("r0", NEWEST), places.snapshot_name("r0", NOW) + places.UNFINISHED
     places.TAKING_FILE.touch()  # by the take that was cut short
-    monkeypatch.setattr(store, "run", Mock(return_value=f"  r0\n  r0_new\n  {finished}\n  {unfinished}\n"))
+    monkeypatch.setattr(thin_pool, "run", Mock(return_value=f"  r0\n  r0_new\n  {finished}\n  {unfinished}\n"))
     monkeypatch.setattr(store, "ask_device", Mock(return_value=None))
     assert on_node.Commands(SETTINGS, store.VersionStore("pair/r0", ())).delete(chosen) == [NEWEST]
     removed = [call.args[3] for call in store.run.call_args_list if call.args[0] == "lvremove"]
@@ -71,7 +72,7 @@ def test_deleting_all_versions_leaves_no_unfinished_snapshot(monkeypatch, chosen
 
 @pytest.mark.usefixtures("node_files")
 def test_a_version_that_release_0_4_has_taken_is_found(monkeypatch):
-    monkeypatch.setattr(store, "run", Mock(return_value="  r0\n  r0_pool\n  r0_version_2027.01.02-03.04.05\n"))
+    monkeypatch.setattr(thin_pool, "run", Mock(return_value="  r0\n  r0_pool\n  r0_version_2027.01.02-03.04.05\n"))
     assert store.VersionStore("pair/r0", ()).list_snapshots() == ([1798859045], [])
 
 

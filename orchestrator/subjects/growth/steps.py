@@ -45,7 +45,7 @@ def _grow_file_system(out: OutgoingStep) -> list[str]:
     ]
 
 
-_call = partial(StepCall, scripts=("subjects/growth/steps.sh",))
+_call = partial(StepCall, scripts=("subjects/growth/steps.sh", "subjects/disk/grow.sh"))
 CALLS = {
     kinds.WIPE: _call(lambda out: ["wipe_disk", *out.device, str(out.side.volume.backing_size)]),
     kinds.MAKE_ROOM: _call(_make_room),

@@ -1,5 +1,5 @@
 # Steps that make something larger or blank, and the metadata for a disk that has data.
-# Needs: drbd/look.sh drbd/look_disk.sh drbd/look_room.sh drbd/steps.sh node/lease.sh
+# Needs: drbd/look.sh drbd/look_disk.sh drbd/look_room.sh drbd/steps.sh node/lease.sh subjects/disk/grow.sh subjects/disk/sizes.sh
 wipe_disk() { # NAME MINOR DISK KIB: wipefs opens the disk exclusively, so it also refuses one that swap or ZFS uses
 	local seen
 	kept_as "$1"
@@ -40,7 +40,7 @@ enlarge_disk() { # NAME MINOR DISK KIB
 	resolve "$3"
 	read -r sectors <"$sys/size" || return
 	[ $((sectors / 2)) -lt "$4" ] || return 0
-	note_end_of_disk "$2" "$3" "$sectors" && lvextend -L "$4k" "$3"
+	note_end_of_disk "$2" "$3" "$sectors" && enlarge_logical_volume "$3" "$4"
 }
 
 # MINOR DISK SECTORS: the metadata stays at the old end until DRBD resizes. After a power cut in between, DRBD finds it only through this
@@ -65,20 +65,6 @@ resize() { # NAME MINOR DISK: drbdadm also ends with 0 if the device keeps its s
 		sleep 0.5
 	done
 	printf 'drbd%s still has %s KiB. The kernel log says why\n' "$2" $((was / 2))
-	return 1
-}
-
-grow_group() { # NAME MINOR DISK
-	pvresize "/dev/drbd$2" && rm -f "/run/orchestrate.size.group.$2"
-}
-
-extend_volume() { # VG LV KIB
-	local there room
-	there=$(lvs --noheadings --nosuffix --units b -o lv_size "$1/$2") || return
-	[ $((there / 1024)) -lt "$3" ] || return 0
-	room=$(vgs --noheadings --nosuffix --units b -o vg_free "$1") || return
-	lvextend -L "$3k" "$1/$2" && return
-	printf 'group %s has room for %s MiB in all\n' "$1" $(((there + room) / 1048576))
 	return 1
 }
 

@@ -48,7 +48,7 @@ look_hardware() {
 		printf '%s\n' "$(why_disk_is_used "$device")"
 	done
 	whole_disks | while read -r device _; do say about "$device"; describe_disk "$device"; done
-	say groups; ! have vgs || vgs --noheadings -o vg_name
+	say groups; list_groups
 	say addresses; ip -o address show up scope global
 	look_cards /sys/class/net
 	say sshd; sshd -T 2>/dev/null | grep -i '^listenaddress '

@@ -10,6 +10,7 @@ from states.subjects.preparation import steps as kinds
 
 SCRIPTS = (
     "subjects/growth/steps.sh",
+    "subjects/disk/grow.sh",
     "subjects/disk/look.sh",
     "subjects/disk/steps.sh",
     "subjects/preparation/look.sh",

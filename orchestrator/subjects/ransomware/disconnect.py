@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from orchestrator.subjects.clients.holders import SmbSession, parse_smbstatus
 from orchestrator.subjects.versions.answers import NodeError
-from orchestrator.subjects.versions.store import run
+from orchestrator.subjects.versions.node_tools import run
 from orchestrator.subjects.versions.writers import files_open_for_writing
 from states.subjects.ransomware.incident import Client
 

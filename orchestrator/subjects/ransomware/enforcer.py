@@ -9,7 +9,7 @@ from pathlib import Path
 from attrs import define, frozen
 
 from orchestrator.subjects.ransomware import disconnect, records
-from orchestrator.subjects.versions.store import read_note, replace_file, run
+from orchestrator.subjects.versions.node_tools import read_note, replace_file, run
 from orchestrator.subjects.versions.writers import READ_ONLY, serves_smb
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.node_records import RECORD_PATHS

@@ -17,10 +17,11 @@ from orchestrator.subjects.ransomware.undo import Undo
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.answers import NodeError, answer
 from orchestrator.subjects.versions.copy_back import Changes, CopyBack
+from orchestrator.subjects.versions.node_tools import mount_points
 from orchestrator.subjects.versions.on_node import open_store
 from orchestrator.subjects.versions.restoring import PoolWatch, changes_to_json, restoring
 from orchestrator.subjects.versions.settings import GuardSettings
-from orchestrator.subjects.versions.store import VersionStore, mount_points
+from orchestrator.subjects.versions.store import VersionStore
 from states.subjects.ransomware.incident import RansomwareIncident, kept_versions
 from states.subjects.versions.room import DAY_SECONDS
 

@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from orchestrator.subjects.versions.store import read_note, replace_file
+from orchestrator.subjects.versions.node_tools import read_note, replace_file
 from orchestrator.text.node_records import RECORD_PATHS, RUN, STATE
 from states.subjects.ransomware.incident import MassChange, RansomwareIncident, merge_incidents
 from states.subjects.versions.room import DAY_SECONDS

@@ -22,8 +22,8 @@ from orchestrator.subjects.ransomware.samples import NewFiles, read_sample
 from orchestrator.subjects.ransomware.watch import LEAD_SECONDS
 from orchestrator.subjects.shares.section import STATE_FOLDER
 from orchestrator.subjects.versions.copy_back import FAILED, KEPT, Changes, CopyBack, folder_at, status_of
+from orchestrator.subjects.versions.node_tools import read_note, replace_file, run, sync_paths
 from orchestrator.subjects.versions.places import whole_version
-from orchestrator.subjects.versions.store import read_note, replace_file, run, sync_paths
 from states.subjects.ransomware.damage import looks_saved_again, may_be_damaged, weigh_damage
 from states.subjects.ransomware.incident import RansomwareIncident, last_good_version
 

@@ -17,8 +17,8 @@ from orchestrator.subjects.ransomware.compare import damage_up_to_alarm
 from orchestrator.subjects.ransomware.protection import Protection
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.background import BackgroundWork
+from orchestrator.subjects.versions.node_tools import mount_points, read_note, replace_file, run
 from orchestrator.subjects.versions.places import on_node_program, version_folder, whole_version
-from orchestrator.subjects.versions.store import mount_points, read_note, replace_file, run
 from states.subjects.ransomware.damage import ALARM_WEIGHT, LAST_CHANCE_WEIGHT, SURE
 from states.subjects.versions.room import DAY_SECONDS
 

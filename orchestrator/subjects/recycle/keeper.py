@@ -10,8 +10,8 @@ from attrs import Factory, define
 from orchestrator.subjects.quotas.on_node.in_force import lines_for_free_room, quotas_in_force
 from orchestrator.subjects.recycle.bin import LOW_SHARE, empty_bin, make_bin, missing_bytes, missing_in_quotas
 from orchestrator.subjects.versions.background import BackgroundWork
+from orchestrator.subjects.versions.node_tools import mount_points
 from orchestrator.subjects.versions.settings import GuardSettings
-from orchestrator.subjects.versions.store import mount_points
 from orchestrator.subjects.versions.writers import show_quotas
 
 EXPIRY_SECONDS = 6 * 3600.0

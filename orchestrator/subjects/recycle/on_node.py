@@ -7,7 +7,7 @@ import sys
 from orchestrator.subjects.recycle.bin import last_deleted, open_bin, put_back
 from orchestrator.subjects.versions.answers import answer
 from orchestrator.subjects.versions.covers import spelling_of
-from orchestrator.subjects.versions.store import run
+from orchestrator.subjects.versions.node_tools import run
 
 MOST_LISTED = 10
 

@@ -33,7 +33,8 @@ def _functions() -> str:
     of_steps = ("node/lease.sh", "subjects/service/look_mount.sh", "subjects/service/look.sh")
     of_users = ("subjects/users/accounts.sh", "subjects/users/act.sh", "subjects/shares/closed_folders.sh")
     own = read_scripts(
-        *(f"subjects/rehearsal/{name}.sh" for name in ("trials", "units", "ctdb", "next_boot", "dependencies"))
+        "subjects/disk/trial.sh",
+        *(f"subjects/rehearsal/{name}.sh" for name in ("trials", "units", "ctdb", "next_boot", "dependencies")),
     )
     smbd = shlex.quote(read_scripts("subjects/rehearsal/sandboxed_smbd.sh"))
     shared = map(strip_shell_comments, (look.SCRIPT, read_scripts(*of_steps, *of_users)))

@@ -111,8 +111,6 @@ try_login() { # PEER: the supervisor's own connection may be months old
 
 # -- the mount and the address -----------------------------------------------------------------------------------------
 
-try_lvm() { lvm config --validate >/dev/null && lvm version >/dev/null; }
-
 need_file_system() { # TYPE: the module stays loaded, so an update that deletes this kernel's modules does no harm
 	grep -qw "$1" /proc/filesystems || { modprobe "fs-$1" && grep -qw "$1" /proc/filesystems; } || refuse "the kernel cannot load $1"
 }

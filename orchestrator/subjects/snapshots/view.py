@@ -45,7 +45,7 @@ from states.model.state_enums import Direction
 from states.rules.backup import node_for_backup, primary_nodes, refuse_backup, stayed_in_sync
 from states.rules.node_reachability import refuse_unreachable_node
 
-SCRIPT = f"{FILES_SCRIPT}\n{FREEZE_SCRIPT}\n{read_scripts('subjects/snapshots/view.sh')}"
+SCRIPT = f"{FILES_SCRIPT}\n{FREEZE_SCRIPT}\n{read_scripts('subjects/disk/snapshots.sh', 'subjects/snapshots/view.sh')}"
 FIND_ABANDONED = f"{look.SCRIPT}\n{read_scripts('subjects/snapshots/look.sh')}"
 PATIENCE_SECONDS, RENEW_SECONDS = 30, 5.0
 """A node removes a backup that was not renewed for the first; it is renewed after the second."""

@@ -2,7 +2,7 @@
 # The caller sets $resource, $token (who asks), $patience (seconds), $views: lines "KEY DISK", one for each volume,
 # and $pool_limit: the percentage at which a thin pool counts as full.
 # A guard on each node undoes everything if the caller has not renewed for $patience seconds, or if the process has ended that it was left to.
-# Needs: subjects/snapshots/freeze.sh subjects/splitbrain/files.sh
+# Needs: subjects/disk/snapshots.sh subjects/snapshots/freeze.sh subjects/splitbrain/files.sh
 export LVM_SUPPRESS_FD_WARNINGS=1 LC_ALL=C
 notes=$ROOM/backup-notes/$resource files=$ROOM/backup/$resource tag=orchestrate-backup-$resource
 
@@ -62,7 +62,7 @@ pool_is_full() { # a full pool would stop the copy, too. Device mapper is asked,
 end() { ! is_ours || remove; }
 
 remove() { # whatever a backup of this resource has left, also before a boot
-	local where key disk left volume
+	local where key disk
 	thaw >/dev/null
 	stop_command
 	for where in $(below "$files"); do
@@ -73,14 +73,9 @@ remove() { # whatever a backup of this resource has left, also before a boot
 	done <<-END
 	$views
 	END
-	if command -v lvs >/dev/null; then
-		left=$(snapshots lv_full_name) || return
-		for volume in $left; do lvremove -qq -f "$volume" || return; done
-	fi
+	remove_snapshots || return
 	rm -rf --one-file-system "$files" "$notes"
 }
-
-snapshots() { lvs --noheadings -o "$1" "@$tag"; } # FIELDS
 
 stop_command() { # and all that it has started, known by their environment
 	local signal found process
@@ -93,35 +88,14 @@ stop_command() { # and all that it has started, known by their environment
 }
 
 # -- on the node with the snapshot -------------------------------------------------------------------------------------
-describe() { # DISK: group, volume, its bytes, the group's free bytes, type and pool of each segment; nothing if it is no logical volume
-	local number
-	command -v lvs >/dev/null && number=$(stat -L -c '%t %T' "$1") || return 0
-	lvs --noheadings --nosuffix --units b -o vg_name,lv_name,lv_size,vg_free,segtype,pool_lv \
-		-S "lv_kernel_major=$((0x${number% *})) && lv_kernel_minor=$((0x${number#* }))"
-}
+watch_pool() { pool_device "$1" >>"$notes/pools.planned" && pool_use "$1"; } # GROUP/POOL
 
-watch_pool() { # GROUP/POOL: says its bytes, and how full its data and its metadata are
-	local path
-	path=$(lvs --noheadings -o lv_dm_path "$1") && path=${path##*/} || return
-	printf '%s\n' "${path%% *}" >>"$notes/pools.planned"
-	lvs --noheadings --nosuffix --units b -o lv_size,data_percent,metadata_percent "$1"
-}
-
-take() { # [GROUP/VOLUME NAME BYTES]...: BYTES is "thin" for a snapshot in the volume's pool
-	local kind
-	still_ours || return
-	while [ $# -ge 3 ]; do
-		if [ "$3" = thin ]; then kind='--setactivationskip=n --activate=n'; else kind=--size=${3}b; fi
-		# shellcheck disable=SC2086 # one or two options
-		lvcreate -qq --autobackup n --snapshot --permission r --addtag "$tag" --name "$2" $kind "$1" || return
-		shift 3
-	done
+take() { # as `take_snapshots`
+	still_ours && take_snapshots "$@" || return
 	[ ! -e "$notes/pools.planned" ] || mv "$notes/pools.planned" "$notes/pools"
 }
 
-activate_thin() { # after the thaw, so that clients do not wait for udev. A thick snapshot is always active
-	still_ours && lvchange -qq --activate y -S "lv_tags={$tag} && segtype=thin"
-}
+activate_thin() { still_ours && activate_thin_snapshots; } # after the thaw, so that clients do not wait for udev
 
 show() { # [MOUNT FOLDER]...: the mounts of the views, in one folder
 	local key
@@ -135,14 +109,7 @@ show() { # [MOUNT FOLDER]...: the mounts of the views, in one folder
 	done
 }
 
-fullness() { # attributes and percentage of each snapshot; for a thin one, the percentage of its pool
-	local found
-	still_ours && found=$(snapshots lv_attr,data_percent,vg_name,pool_lv) || return
-	printf '%s\n' "$found" | while read -r attributes used group pool; do
-		[ -z "$pool" ] || used=$(lvs --noheadings -o data_percent "$group/$pool" </dev/null)
-		printf '%s %s\n' "$attributes" "$used"
-	done
-}
+fullness() { still_ours && use_of_snapshots; }
 
 is_valid() { # COUNT: so many snapshots are there, and none has overflowed
 	[ "$(fullness | grep -c '^ *[sV]...a')" = "$1" ]

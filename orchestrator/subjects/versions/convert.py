@@ -15,9 +15,9 @@ from orchestrator.node_call import NodeShell, ask_each
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.rolling_job import NodeWork, Work, WorkOnNode
 from orchestrator.subjects.versions.files import volume_of_disk
-from orchestrator.subjects.versions.reports import SCRIPT
 from orchestrator.subjects.versions.take import node_shell
 from orchestrator.subjects.versions.validate import versioned_resource
+from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.health.resync_summary import running_resyncs
 from states.machines.rolling import Rolling
@@ -36,7 +36,13 @@ async def read_backing_volume(config: Config, transport: Transport, node: str) -
     """Ask a node's LVM about the volume below DRBD. Raises StepFailedError."""
     disk = config.backing_disk_of(versioned_resource(config), node)
     name = volume_of_disk(disk)
-    said = await NodeShell(transport, node, SCRIPT).call("ask LVM", "describe_volume", name) if name else ""
+    said = (
+        await NodeShell(transport, node, read_scripts("subjects/disk/thin_pool.sh")).call(
+            "ask LVM", "describe_volume", name
+        )
+        if name
+        else ""
+    )
     return parse_backing_volume(node, disk, said)
 
 

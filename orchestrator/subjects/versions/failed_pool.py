@@ -29,7 +29,7 @@ from states.subjects.versions.failed_pool import PoolOnDisk, refuse_to_erase
 
 SCRIPT = (
     f"layout_tag={places.LAYOUT_TAG} mounts_dir={places.MOUNTS_DIR} whole={places.WHOLE}\n"
-    f"{read_scripts('subjects/versions/failed_pool.sh')}"
+    f"{read_scripts('subjects/disk/rebuild_pool.sh')}"
 )
 BACKUP_TAG = "orchestrate-backup-"
 """Begins the tag that `snapshots/view.sh` gives the snapshot of a backup. A power cut leaves that snapshot behind."""

@@ -18,6 +18,7 @@ from pathlib import Path
 from attrs import Factory, asdict, define, evolve
 
 from orchestrator.config.on_node_paths import NODE_CONFIG
+from orchestrator.subjects.disk.thin_pool import write_lvm_settings
 from orchestrator.subjects.ransomware.protection import Protection
 from orchestrator.subjects.ransomware.version_check import VersionCheck
 from orchestrator.subjects.recycle.keeper import BinKeeper
@@ -25,20 +26,17 @@ from orchestrator.subjects.versions import places, room_records, writers
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.background import BackgroundWork, log
 from orchestrator.subjects.versions.hiding import HiddenExchange, place_to_mount
-from orchestrator.subjects.versions.room_records import backup_snapshot_time, end_backup
-from orchestrator.subjects.versions.settings import GuardSettings
-from orchestrator.subjects.versions.store import (
-    ThinVolume,
-    VersionStore,
-    changing_versions,
+from orchestrator.subjects.versions.node_tools import (
     mount_points,
     read_note,
     read_time,
     replace_file,
     run,
     unwritten_bytes,
-    write_lvm_settings,
 )
+from orchestrator.subjects.versions.room_records import backup_snapshot_time, end_backup
+from orchestrator.subjects.versions.settings import GuardSettings
+from orchestrator.subjects.versions.store import ThinVolume, VersionStore, changing_versions
 from orchestrator.subjects.versions.write_stop import WriteStop
 from orchestrator.supervisor.systemd_notify import notify
 from orchestrator.text.node_records import RECORD_PATHS

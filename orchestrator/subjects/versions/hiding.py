@@ -15,9 +15,9 @@ from orchestrator.subjects.versions import covers, places
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.background import BackgroundWork
 from orchestrator.subjects.versions.copy_back import Names
+from orchestrator.subjects.versions.node_tools import mount_points, read_note, replace_file
 from orchestrator.subjects.versions.peer import run_on_peer
 from orchestrator.subjects.versions.settings import GuardSettings
-from orchestrator.subjects.versions.store import mount_points, read_note, replace_file
 from states.subjects.versions.hidden import Hiding, merge_hidings, parse_hidings
 
 

@@ -44,11 +44,3 @@ show_thin_volumes() { # [RESOURCE found|described DISK]...: without those that a
 		shift 3
 	done
 }
-
-describe_volume() { # GROUP/VOLUME
-	export LC_ALL=C LVM_SUPPRESS_FD_WARNINGS=1
-	command -v lvs >/dev/null || return 0
-	lvm version 2>/dev/null
-	! command -v thin_check >/dev/null || echo 'has thin_check'
-	lvs --noheadings --nosuffix --units k --separator '|' -o lv_full_name,lv_size,vg_free,pool_lv "${1%/*}"
-}

@@ -25,10 +25,11 @@ from orchestrator.subjects.versions import covers, hiding, places, writers
 from orchestrator.subjects.versions.answers import NodeError, answer
 from orchestrator.subjects.versions.copy_back import CopyBack, folder_at, status_of
 from orchestrator.subjects.versions.covers import other_spelling, similar_paths, spelling_of
+from orchestrator.subjects.versions.node_tools import mount_points, run
 from orchestrator.subjects.versions.restoring import PoolWatch, changes_to_json, restoring
 from orchestrator.subjects.versions.room_records import backup_snapshot_time, end_backup
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
-from orchestrator.subjects.versions.store import VersionStore, changing_versions, mount_points, run
+from orchestrator.subjects.versions.store import VersionStore, changing_versions
 from orchestrator.text.node_parts import PLACES
 from states.subjects.ransomware.incident import kept_versions, marked_versions
 from states.subjects.versions.hidden import Hiding, parse_hidings

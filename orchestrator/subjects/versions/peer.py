@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from orchestrator.config.on_node_paths import NODE_FOLDER
+from orchestrator.subjects.versions.node_tools import read_note, run
 from orchestrator.subjects.versions.settings import GuardSettings
-from orchestrator.subjects.versions.store import read_note, run
 
 OPTIONS = (
     f"UserKnownHostsFile={NODE_FOLDER}/known_hosts",

@@ -15,7 +15,8 @@ from attrs import Factory, asdict, define
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.answers import NodeError, say
 from orchestrator.subjects.versions.copy_back import MOST_COPIED_BYTES, Changes
-from orchestrator.subjects.versions.store import VersionStore, run, unwritten_bytes
+from orchestrator.subjects.versions.node_tools import run, unwritten_bytes
+from orchestrator.subjects.versions.store import VersionStore
 from states.subjects.versions.room import MIB, PoolLevel
 
 ASK_POOL_BYTES = 2 * MIB

@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.subjects.versions import places
-from orchestrator.subjects.versions.store import read_note, replace_file
+from orchestrator.subjects.versions.node_tools import read_note, replace_file
 from orchestrator.text.node_records import RUN
 from states.subjects.versions.room import DAY_SECONDS
 

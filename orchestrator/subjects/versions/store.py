@@ -5,9 +5,7 @@ from __future__ import annotations
 import errno
 import fcntl
 import os
-import re
 import struct
-import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
@@ -15,19 +13,19 @@ from pathlib import Path
 
 from attrs import frozen
 
+from orchestrator.subjects.disk import thin_pool
 from orchestrator.subjects.splitbrain.lvm_metadata import LvmError, parse_logical_volumes
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.covers import covered_paths
 from orchestrator.subjects.versions.device_mapper import MAPPER, ask_device, device_names, pool_of
+from orchestrator.subjects.versions.node_tools import mount_points, run
 from orchestrator.subjects.versions.settings import VersionedMount
 from states.subjects.versions.room import PoolUse, parse_pool_status
 
 HEAD_BYTES = 2 << 20
 UNFINISHED_SECONDS = 900
 MOUNT_OPTIONS = "ro,nosuid,nodev,noexec"
-CHECK_OPTIONS = 'thin_check_options=["-q","--clear-needs-check-flag"]'
-"""With the second option, which Debian 13 lacks, thin_check frees leaked chunks and does not fail."""
 XFS_SUPERBLOCK = struct.Struct(">100xH74xH")  # sb_versionnum and sb_qflags of xfs_format.h
 XFS_HAS_QUOTAS = 0x40
 XFS_QUOTAS = (
@@ -38,83 +36,6 @@ XFS_QUOTAS = (
 )
 PlaceToMount = Callable[[str, int], AbstractContextManager[Path]]
 """See `hiding.place_to_mount`."""
-
-
-def run(*argv: str, stdin: str = "", keep: Sequence[int] = ()) -> str:
-    """Run a program, and return its output. There is no time limit, because a killed LVM leaves devices suspended.
-    `keep`: descriptors that the program inherits. Raises NodeError."""
-    env = {**os.environ, "LC_ALL": "C", "LVM_SUPPRESS_FD_WARNINGS": "1"}
-    try:
-        done = subprocess.run(
-            argv, input=stdin, capture_output=True, text=True, errors="replace", env=env, pass_fds=keep, check=False
-        )
-    except OSError as error:
-        raise NodeError(f"{argv[0]} cannot be started: {error.strerror}") from error
-    if done.returncode:
-        name, said = Path(argv[0]).name, " ".join((done.stderr or done.stdout).split()) or f"exit {done.returncode}"
-        raise NodeError(said if said.startswith(f"{name}:") else f"{name}: {said}")
-    return done.stdout
-
-
-def replace_file(path: Path, text: str, *, durably: bool = False) -> None:
-    """Replace a file atomically, so that a reader sees the old text or the new one."""
-    path.parent.mkdir(parents=True, exist_ok=True)
-    new = path.with_name(f".{path.name}.new")
-    new.write_text(text)
-    if durably:
-        sync_paths(new)
-    new.replace(path)
-    if durably:
-        sync_paths(path.parent)
-
-
-def sync_paths(*paths: Path) -> None:
-    """Flush files or folders to disk."""
-    for path in paths:
-        descriptor = os.open(path, os.O_RDONLY)
-        try:
-            os.fsync(descriptor)
-        finally:
-            os.close(descriptor)
-
-
-def read_note(path: Path) -> str:
-    """Return the stripped text of a file; "" if the file is missing."""
-    try:
-        return path.read_text(errors="surrogateescape").strip()
-    except FileNotFoundError:
-        return ""
-
-
-def read_time(path: Path) -> int | None:
-    """Return the time that a file holds; None if the file is missing or holds no number."""
-    return int(text) if (text := read_note(path)).isdecimal() else None
-
-
-def mount_points() -> set[str]:
-    """Return all mount points, without touching any file system."""
-    lines = os.fsdecode(Path("/proc/self/mounts").read_bytes()).split("\n")  # a name may have other line breaks
-    return {unescape(line.split(" ")[1]) for line in lines if line}
-
-
-def unescape(path: str) -> str:
-    """Decode the octal escapes that the kernel and exportfs write for some bytes of a path."""
-    return os.fsdecode(re.sub(rb"\\([0-3][0-7]{2})", lambda code: bytes([int(code[1], 8)]), os.fsencode(path)))
-
-
-def unwritten_bytes() -> int:
-    """What programs have written, and is not on a disk yet."""
-    found = re.findall(r"^(?:Dirty|Writeback): +(\d+) kB", Path("/proc/meminfo").read_text(), re.MULTILINE)
-    return 1024 * sum(map(int, found))
-
-
-def write_lvm_settings() -> None:
-    """Write the settings for our LVM commands. They must never wait for DRBD, which may be suspended, or for the
-    cluster's locks."""
-    own = run("lvmconfig", "--typeconfig", "full", "devices/global_filter").strip().partition("=")[2].strip("[]")
-    rejects = ",".join(filter(None, ('"r|^/dev/drbd|"', "" if own == '"a|.*|"' else own)))
-    settings = f"devices{{global_filter=[{rejects}]}} global{{use_lvmlockd=0 {CHECK_OPTIONS}}} backup{{archive=0}}"
-    replace_file(places.LVM_SETTINGS_FILE, f"{settings}\n")
 
 
 @frozen
@@ -212,17 +133,11 @@ class VersionStore:
 
     # -- with LVM --------------------------------------------------------------------------------------------------------
 
-    def _lvm(self, *argv: str) -> str:
-        if not places.LVM_SETTINGS_FILE.exists():
-            write_lvm_settings()
-        with _lvm_lock() as lock:
-            return run(*argv, "--config", read_note(places.LVM_SETTINGS_FILE), keep=[lock])
-
     def list_snapshots(self, *, spares_take: bool = True) -> tuple[list[int], list[str]]:
         """Return the versions, active or not, and the unfinished snapshots. `spares_take`: list no unfinished snapshot
         while a take may be running."""
         group, _, name = self.volume.partition("/")
-        listed = self._lvm("lvs", "--noheadings", "-o", "lv_name", group).split()
+        listed = thin_pool.list_volumes(group)
         stamps = [one.removeprefix(name + places.INFIX) for one in listed if one.startswith(name + places.INFIX)]
         versions = sorted(at for at in map(places.time_of, stamps) if at is not None)
         taking = places.TAKING_FILE
@@ -232,8 +147,16 @@ class VersionStore:
         return versions, [self.volume + places.INFIX + one for one in unfinished if one.endswith(places.UNFINISHED)]
 
     def remove_snapshot(self, name: str) -> None:
-        """Remove the snapshot `name`, given as "GROUP/VOLUME", with lvremove."""
-        self._lvm("lvremove", "-qq", "-f", name)
+        """Remove the snapshot `name`, given as "GROUP/VOLUME"."""
+        thin_pool.remove_volume(name)
+
+    def keep_discards_in_pool(self) -> None:
+        """See `thin_pool.keep_discards_in_pool`."""
+        thin_pool.keep_discards_in_pool(self.volume)
+
+    def activate_volume(self) -> None:
+        """See `thin_pool.activate_volume`."""
+        thin_pool.activate_volume(self.volume)
 
     def is_released(self, at: int) -> bool:
         """Whether `release` has freed the version's room, so that only `remove` is left to do."""
@@ -259,36 +182,10 @@ class VersionStore:
             return False
         return True
 
-    def _pool(self) -> str:
-        """Return "GROUP/POOL"; "" if LVM has no such thin volume."""
-        name = self._lvm("lvs", "--noheadings", "-o", "pool_lv", "--select", f'lv_full_name="{self.volume}"').strip()
-        return name and f"{self.volume.partition('/')[0]}/{name}"
-
-    def keep_discards_in_pool(self) -> None:
-        """Let a discard free room in the pool, but not reach the disk. LVM keeps that setting.
-
-        While Linux passes a discard down, it counts one more user of each chunk, and may commit that count. After a power
-        cut, the pool then fails its check. If a version has that chunk, no option of thin_check mends it."""
-        self._lvm("lvchange", "-qq", "--discards", "nopassdown", self._pool())
-
-    def activate_volume(self) -> None:
-        """Activate the volume, which includes the check of the pool. A new disk has no such volume, which is no
-        error."""
-        if not (pool := self._pool()):
-            if f"{places.LAYOUT_TAG}=" in self._lvm("pvs", "--noheadings", "-o", "pv_tags"):
-                raise NodeError("the rebuild of that pool was interrupted")
-            return
-        # In the initramfs, udev kills a check after three minutes. LVM then refuses the pool while its parts are active.
-        for suffix in ("_tmeta", "_tdata"):
-            part = pool + suffix
-            if (device := ask_device(places.mapper_name(part))) is not None and not device.open_count:
-                self._lvm("lvchange", "-qq", "--activate", "n", part)
-        self._lvm("lvchange", "-qq", "--activate", "ay", self.volume)
-
     def activate(self, versions: Sequence[int]) -> None:
         """Activate the snapshots of these versions. A boot skips them, so that it reaches DRBD's volume sooner."""
         if names := [places.snapshot_name(self.volume, at) for at in versions if not self._kind_of(at)]:
-            self._lvm("lvchange", "-qq", "--activate", "y", "--ignoreactivationskip", *names)
+            thin_pool.activate_snapshots(names)
 
     def activate_or_remove(self, at: int) -> None:
         """Activate a version, or remove it if its data is gone. LVM still lists a version that was released just before
@@ -345,18 +242,6 @@ def changing_versions() -> Iterator[None]:
     with places.CHANGING_LOCK_FILE.open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield
-
-
-@contextmanager
-def _lvm_lock() -> Iterator[int]:
-    """Hold the lock for our LVM commands, as `with_lvm` in take.sh does."""
-    with places.LVM_LOCK_FILE.open("a") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        was_empty = not os.fstat(lock.fileno()).st_size
-        print("busy", file=lock, flush=True)
-        yield lock.fileno()
-        if was_empty:  # after a failure the note stays, because LVM may have been killed
-            lock.truncate(0)
 
 
 def _view_name(mount: VersionedMount, at: int) -> str:

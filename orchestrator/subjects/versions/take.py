@@ -33,7 +33,7 @@ from states.subjects.versions.schedule import is_due
 from states.subjects.versions.table import VERSION, VersionState
 from states.subjects.versions.take import choose_trim, nodes_for_version
 
-SCRIPT = f"{FREEZE_SCRIPT}\n{read_scripts('subjects/versions/take.sh')}"
+SCRIPT = f"{FREEZE_SCRIPT}\n{read_scripts('subjects/disk/thin_pool.sh', 'subjects/versions/take.sh')}"
 TRIM_SECONDS = 6 * 3600.0
 OTHER_VERSION_SECONDS, RETRY_SECONDS = 300.0, 3.0
 FILES = (

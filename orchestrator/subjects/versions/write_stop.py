@@ -11,9 +11,9 @@ from attrs import Factory, define
 from orchestrator.subjects.ransomware.protection import Protection
 from orchestrator.subjects.versions import places, writers
 from orchestrator.subjects.versions.background import BackgroundWork, log
+from orchestrator.subjects.versions.node_tools import read_note, replace_file, sync_paths
 from orchestrator.subjects.versions.peer import run_on_peer
 from orchestrator.subjects.versions.settings import GuardSettings
-from orchestrator.subjects.versions.store import read_note, replace_file, sync_paths
 from states.model.state_table import choose_row
 from states.subjects.versions.table import WRITE_STOP, StopSigns, Writes
 

@@ -14,7 +14,7 @@ from pathlib import Path
 from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.answers import NodeError
-from orchestrator.subjects.versions.store import mount_points, read_note, replace_file, run, sync_paths, unescape
+from orchestrator.subjects.versions.node_tools import mount_points, read_note, replace_file, run, sync_paths, unescape
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
 

@@ -1,6 +1,6 @@
 # Makes a failed thin pool again, as it was but empty. The caller sets $layout_tag, $mounts_dir and $whole.
 # While the pool is missing, its disks have the tag $layout_tag=VOLUME=POOL=VOLUME-KIB=POOL-KIB=METADATA-KIB=CHUNK-KIB=TIME.
-# Needs: subjects/versions/take.sh
+# Needs: subjects/disk/thin_pool.sh
 describe_group() { # GROUP: a row for each segment of each volume
 	with_lvm lvs --all --reportformat json -o lv_name,segtype,pool_lv,lv_tags,lv_active_locally,lv_health_status,vg_missing_pv_count "$1"
 }
