@@ -3,7 +3,8 @@
     python -m tests.bench.commands [--layout one-serves] [--program CHECKOUT] [--only status] [--size small]
 
 The pair is as `init` makes it, with a backup and with `sync_names = false`. Each user is connected and has a file open.
-The small office grows into the large one. A split brain ends the pair's service, so only the last size has that row.
+Each command is typed when the nodes are at rest. The small office grows into the large one. A split brain ends the
+pair's service, so only the last size has that row.
 """
 
 from __future__ import annotations
@@ -39,11 +40,12 @@ from tests.lab.task_pages import type_here
 from tests.lab.versions_support import serving
 
 SPEC = LabSpec(flavour="full", memory=1500, disk=1200, disk_kind="ssd")
-SIZE_SECONDS = 330
+SIZE_SECONDS = 480
 TOP = "/srv/files/files"
 DAYS, EVENTS_PER_FILE = 3, 10
 """Each size adds so many days, each with a version and a backup."""
 MOST_RUNS, ENOUGH_SECONDS = 3, 4.0
+READ_PROCESSOR_TWICE, LEAST_IDLE_SHARE = "head -n 1 /proc/stat; sleep 3; head -n 1 /proc/stat", 0.8
 NODE_PROGRAM = Path(commands_on_node.__file__).read_text()
 
 
@@ -148,6 +150,10 @@ class Office:
             self.pair, lambda node: self.on_node(node, "write", "/mnt/files", int(node == N2), self.size.files, 100)
         )
 
+    def wait_for_rest(self) -> None:
+        """A command can leave work behind, such as a supervisor that starts. That must not count for the next one."""
+        until(lambda: all(map(_is_idle, self.pair.both(READ_PROCESSOR_TWICE).values())), "the nodes are at rest")
+
     def cost_of(self, work: Callable[[], float]) -> Cost:
         """`work` returns its seconds."""
         first, before = self._started_processes(), self._started_processes()
@@ -159,6 +165,12 @@ class Office:
 
     def _started_processes(self) -> int:
         return sum(int(one.split()[1]) for one in self.pair.both("grep ^processes /proc/stat").values())
+
+
+def _is_idle(readings: str) -> bool:
+    """`readings`: the first line of /proc/stat, twice. Its fourth figure is the idle time."""
+    first, last = (list(map(int, line.split()[1:])) for line in readings.splitlines())
+    return last[3] - first[3] >= LEAST_IDLE_SHARE * (sum(last) - sum(first))
 
 
 def _processor_seconds() -> float:
@@ -192,6 +204,7 @@ class Row:
         costs: list[Cost] = []
         while len(costs) < self.most_runs and sum(one.seconds for one in costs) < ENOUGH_SECONDS:
             self.prepare(office)
+            office.wait_for_rest()
             costs.append(office.cost_of(lambda: self.run(office)))
         middle = statistics.median_low(one.seconds for one in costs)
         return next(one for one in costs if one.seconds == middle)

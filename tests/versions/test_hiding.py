@@ -21,6 +21,7 @@ from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.files import guard_settings
 from orchestrator.subjects.versions.pair import VersionedPair
 from orchestrator.subjects.versions.paths import format_time
+from states.model.facts import ClusterFacts
 from states.subjects.ransomware.incident import RansomwareIncident
 from states.subjects.versions.hidden import Hiding, decide, merge_hidings
 from states.subjects.versions.problems import GuardReport, NamedPool, version_problems
@@ -108,7 +109,7 @@ def office(served, monkeypatch):
             name: GuardReport(name, NamedPool(name, "pair/pool", use(50)), versions=(FIRST, SECOND))
             for name in answering(None)
         }
-        yield VersionedPair(AsyncMock(config=config, transport=served), None, reports)
+        yield VersionedPair(AsyncMock(config=config, transport=served), ClusterFacts(), reports)
 
     monkeypatch.setattr(cli, "open_pair", open_pair)
     monkeypatch.setattr(VersionedPair, "reachable", property(answering))
@@ -211,12 +212,12 @@ def test_the_damage_of_ransomware_to_a_hidden_file_is_found(office):
 
 EXCHANGE = """
 import ast
-from orchestrator.subjects.versions import hidden_exchange
+from orchestrator.subjects.versions import hiding
 def run_on_peer(_settings, _node, script):
     print("asks", repr(script), flush=True)
     return ast.literal_eval(input())
-hidden_exchange.run_on_peer = run_on_peer
-exchange = hidden_exchange.HiddenExchange(None, "")
+hiding.run_on_peer = run_on_peer
+exchange = hiding.HiddenExchange(None, "")
 for _ in range(2):
     exchange.turn()
     exchange._comparing.wait(60)

@@ -66,7 +66,7 @@ def test_deleting_all_versions_leaves_no_unfinished_snapshot(monkeypatch, chosen
     monkeypatch.setattr(thin_pool, "run", Mock(return_value=f"  r0\n  r0_new\n  {finished}\n  {unfinished}\n"))
     monkeypatch.setattr(store, "ask_device", Mock(return_value=None))
     assert on_node.Commands(SETTINGS, store.VersionStore("pair/r0", ())).delete(chosen) == [NEWEST]
-    removed = [call.args[3] for call in store.run.call_args_list if call.args[0] == "lvremove"]
+    removed = [call.args[3] for call in thin_pool.run.call_args_list if call.args[0] == "lvremove"]
     assert removed == [f"pair/{finished}", *[f"pair/{unfinished}"] * removes_unfinished]
 
 
