@@ -8,7 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from orchestrator.subjects.rehearsal.record import parse_record
 from orchestrator.text.read_shell_scripts import read_scripts
+from states.model.installation import Rehearsal
 
 FUNCTIONS = read_scripts("node/look.sh", "subjects/installation/look.sh", "subjects/installation/steps.sh")
 PEERS = "a owner 192.0.2.1 22\nb owner 192.0.2.2 22"
@@ -84,3 +86,12 @@ def test_a_unit_that_does_not_restart_is_explained_by_its_log_since_then(on, tmp
     systemctl() {{ [ "$1" != restart ] || {{ clock=590.91; return 1; }}; }}
     journalctl() {{ echo "$*"; }}"""
     assert on("a", f"{stand_ins}\nenable_unit orchestrate-node || echo failed").endswith("--since -92s\nfailed\n")
+
+
+def test_new_settings_count_as_untried_although_the_old_supervisor_has_renewed_its_result(on, tmp_path):
+    stand_ins = f"""RUN={tmp_path} REHEARSAL_FILE={tmp_path}/rehearsal
+    now() {{ uptime=500.08; }}
+    unpack_over() {{ :; }}
+    enable_unit() {{ echo '500 - {{"complete": true, "failures": []}}' >$REHEARSAL_FILE; }}"""
+    on("a", f"{stand_ins}\nnote peers ''; run_supervisor nas digest a b")
+    assert parse_record((tmp_path / "rehearsal").read_text(), 501.0) == Rehearsal(1.0, complete=False)

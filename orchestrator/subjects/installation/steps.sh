@@ -187,10 +187,15 @@ run_supervisor() { # OWNER DIGEST NODE...: it has to be able to log in to these
 		remove_guard_of_versions || { rm -f $UPLOAD_FILE; return 1; }
 	fi
 	rm -rf $ON_NODE/files
-	now
-	mkdir -p "$RUN" && printf '%s - {"complete": false, "failures": []}\n' "${uptime%.*}" >$REHEARSAL_FILE # these settings are untried
-	unpack_over && { [ ! -e $ON_NODE/versions.json ] || enable_unit "$VERSIONS_UNIT"; } || return
-	enable_unit "$SUPERVISOR_UNIT" && note settings "$settings"
+	mark_untried
+	unpack_over && { [ ! -e $ON_NODE/versions.json ] || enable_unit "$VERSIONS_UNIT"; } && enable_unit "$SUPERVISOR_UNIT" || return
+	mark_untried # until it ended, the old supervisor could renew the result for its own settings
+	note settings "$settings"
+}
+
+mark_untried() { # the rehearsal's record
+	local uptime
+	now && mkdir -p "$RUN" && printf '%s - {"complete": false, "failures": []}\n' "${uptime%.*}" >$REHEARSAL_FILE
 }
 
 enable_unit() { # UNIT: and start it anew
