@@ -570,10 +570,9 @@ def exit_code_for_findings(found: tuple[Problem, ...]) -> int:
     return RefusalKind.RULE.value if any(one.severity is not Severity.NOTICE for one in found) else 0
 
 
-def find_differences(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
+def find_differences(goal: Goal, facts: ClusterFacts) -> tuple[Problem, ...]:
     """Where what runs differs from what is wished. The evidence of each problem is a sentence that can stand alone."""
-    for find in exported_by_subjects("problems", "differences"):
-        yield from find(goal, facts)
+    return tuple(one for find in exported_by_subjects("problems", "differences") for one in find(goal, facts))
 
 
 Check = Callable[[Goal, ClusterFacts], Iterable[Problem]]

@@ -56,6 +56,7 @@ def test_plan_shows_the_way_and_up_walks_it_standby_first():
 )
 def test_no_node_is_stopped_unless_both_can_follow(version, words):
     async def act(scene):
+        await typed(scene, "up")  # it gives the connection its secret
         await install_drbd_9(scene)
         scene.world.machines[0].modules["drbd"].version = version
         before = scene.world.drbd.volumes[0].pair

@@ -108,7 +108,7 @@ def test_what_up_leaves_behind() -> None:
     assert "    locking_type = 3\n    fallback_to_local_locking = 0\n" in texts["/etc/lvm/lvm.conf"]
     assert "\tnet {\n\t\tallow-two-primaries;\n" in texts["/etc/drbd.d/r0.res"]
     assert texts["/etc/fstab"].startswith("UUID=")
-    assert texts["/etc/fstab"].endswith(" /opt gfs2 noauto,_netdev,noatime 0 0\n")
+    assert texts["/etc/fstab"].endswith(" /opt gfs2 noauto,X-fstrim.notrim,_netdev,noatime,sync 0 0\n")
     assert 'CLVMDOPTS="-I cman"' in texts["/etc/sysconfig/clvmd"]
     assert not {"S21cman", "S24clvmd", "S26gfs2", "S70drbd", "S91smb", "S99rgmanager"} & set(texts["links"].split())
 

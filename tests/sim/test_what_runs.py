@@ -57,7 +57,7 @@ def cut_off(scene):
 def test_nothing_is_taken_over_from_a_node_that_was_seen_without_its_quorum(tmp_path, change):
     async def act(scene, watchman):
         await typed(scene, 0, change)
-        await sleep(6)
+        await sleep(36)  # the settings are read every 30 s
         assert "in place of" in alarms(watchman)["unguarded"].what
         cut_off(scene)
         await sleep(60)
