@@ -95,3 +95,31 @@ def test_new_settings_count_as_untried_although_the_old_supervisor_has_renewed_i
     enable_unit() {{ echo '500 - {{"complete": true, "failures": []}}' >$REHEARSAL_FILE; }}"""
     on("a", f"{stand_ins}\nnote peers ''; run_supervisor nas digest a b")
     assert parse_record((tmp_path / "rehearsal").read_text(), 501.0) == Rehearsal(1.0, complete=False)
+
+
+EVERYTHING = ["enable guard", "restart guard", "enable watch", "restart watch"]
+
+
+@pytest.mark.parametrize(
+    ("change", "calls"),
+    [
+        ("echo new >cluster.toml", ["restart watch"]),
+        ("echo new >versions.json", EVERYTHING),
+        ("echo new >watch.service", EVERYTHING),
+        ("rm $ON_NODE/settings", EVERYTHING),
+        ("unit_runs() { false; }", EVERYTHING),
+        ("starts_at_boot() { false; }", EVERYTHING),
+    ],
+)
+def test_a_new_cluster_toml_alone_does_not_stop_the_pool_guard(on, tmp_path, change, calls):
+    stand_ins = f"""RUN={tmp_path} REHEARSAL_FILE={tmp_path}/rehearsal UPLOAD_FILE={tmp_path}/upload UNITS={tmp_path}/units
+    VERSIONS_UNIT=guard SUPERVISOR_UNIT=watch
+    now() {{ uptime=500.08; }}
+    systemctl() {{ echo "$*"; }}
+    unit_runs() {{ :; }}
+    starts_at_boot() {{ :; }}
+    install() {{ tar -czf $UPLOAD_FILE -- * && run_supervisor nas digest b; }}
+    mkdir $UNITS {tmp_path}/new && cd {tmp_path}/new && touch cluster.toml versions.json guard.service watch.service"""
+    said = on("a", f"{stand_ins}\nnote peers ''; install >/dev/null; {change}; install")
+    assert said.replace("-q ", "").splitlines() == calls
+    assert (tmp_path / "a/cluster.toml").read_text() == (tmp_path / "new/cluster.toml").read_text()

@@ -292,3 +292,13 @@ def test_a_line_of_fstab_stays_the_user_s(tmp_path: Path, last: str) -> None:
     fstab.write_text(ours.replace("X-fstrim.notrim,", "") + "\n")  # as release 0.4 has written it
     subprocess.run(["sh", "-c", script.replace("/etc/fstab", str(fstab))], check=True)
     assert fstab.read_text() == f"{ours}\n"
+
+
+@pytest.mark.parametrize(("text", "said"), [("old", ""), ("new", "daemon-reload\n")])
+def test_systemd_reads_its_units_again_only_if_one_has_changed(tmp_path: Path, text: str, said: str) -> None:
+    unit = tmp_path / "smbd.service.d/ours.conf"
+    unit.parent.mkdir()
+    unit.write_text("old")
+    call = f"write_files {unit} 0644 {text} {tmp_path}/shares 0644 new"
+    assert subprocess.check_output(["sh", "-c", f'{SCRIPT}\nsystemctl() {{ echo "$*"; }}\n{call}'], text=True) == said
+    assert (unit.read_text(), (tmp_path / "shares").read_text(), list(tmp_path.rglob("*.new"))) == (text, "new", [])

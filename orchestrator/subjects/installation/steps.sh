@@ -1,6 +1,6 @@
 # Installing and removing the supervisor and the hand-over of a node.
 # Each part's digest is removed first and written last, so a step that was cut off is done again.
-# Needs: node/lease.sh node/look.sh subjects/installation/look.sh subjects/preparation/sudo_rule.sh
+# Needs: node/lease.sh node/look.sh node/look_managers.sh subjects/installation/look.sh subjects/preparation/sudo_rule.sh
 PROGRAMS=$PROGRAM_FOLDER UNITS=/etc/systemd/system KEY_MARK=orchestrate-node
 
 note() { # NAME TEXT: a file of $ON_NODE
@@ -13,14 +13,24 @@ unpack() { # FOLDER
 	rm -f $UPLOAD_FILE
 }
 
-unpack_over() { # each file of the upload takes its place in $ON_NODE whole, and a unit in $UNITS
+unpack_over() { # each file of the upload takes its place in $ON_NODE whole, and a unit in $UNITS; into $replaced those that differed
 	rm -rf $ON_NODE/unpacked && mkdir $ON_NODE/unpacked && unpack $ON_NODE/unpacked && env sync -f $ON_NODE || return
-	(cd $ON_NODE/unpacked && find . -type f) | while IFS= read -r file; do
-		case $file in *.service | *.scope.d/*) place=$UNITS/$file ;; *) place=$ON_NODE/$file ;; esac
-		mkdir -p "${place%/*}" && mv -f "$ON_NODE/unpacked/$file" "$place" || exit
-		! have restorecon || restorecon "$place"
-	done || return
+	replaced=$( (cd $ON_NODE/unpacked && find . -type f) | place_unpacked) || return
 	rm -rf $ON_NODE/unpacked
+}
+
+place_unpacked() { # a unit that is the same keeps its time, or systemd would want to read all units again
+	local file place
+	while IFS= read -r file; do
+		case $file in *.service | *.scope.d/*) place=$UNITS/$file ;; *) place=$ON_NODE/$file ;; esac
+		if cmp -s "$ON_NODE/unpacked/$file" "$place"; then
+			case $file in *.service) continue ;; esac
+		else
+			printf '%s\n' "$file"
+		fi
+		mkdir -p "${place%/*}" && mv -f "$ON_NODE/unpacked/$file" "$place" || return
+		! have restorecon || restorecon "$place" || return
+	done
 }
 
 # -- the program ---------------------------------------------------------------------------------------------------------
@@ -168,7 +178,8 @@ authorize() { # USER LINES: they replace our lines in its authorized_keys, which
 # -- the supervisor ------------------------------------------------------------------------------------------------------
 
 run_supervisor() { # OWNER DIGEST NODE...: it has to be able to log in to these
-	local settings name login address port root_there said
+	local settings name login address port root_there said replaced was_installed=no
+	[ ! -e $ON_NODE/settings ] || was_installed=yes # not after a new program, or if this step was cut off
 	note owner "$1" && rm -f $ON_NODE/settings || return
 	settings=$2
 	shift 2
@@ -188,9 +199,20 @@ run_supervisor() { # OWNER DIGEST NODE...: it has to be able to log in to these
 	fi
 	rm -rf $ON_NODE/files
 	mark_untried
-	unpack_over && { [ ! -e $ON_NODE/versions.json ] || enable_unit "$VERSIONS_UNIT"; } && enable_unit "$SUPERVISOR_UNIT" || return
+	unpack_over || return
+	if [ "$was_installed" = yes ] && units_are_as_they_were "$replaced"; then
+		env sync -f $ON_NODE && restart_unit "$SUPERVISOR_UNIT" || return
+	else
+		{ [ ! -e $ON_NODE/versions.json ] || enable_unit "$VERSIONS_UNIT"; } && enable_unit "$SUPERVISOR_UNIT" || return
+	fi
 	mark_untried # until it ended, the old supervisor could renew the result for its own settings
 	note settings "$settings"
+}
+
+units_are_as_they_were() { # REPLACED-FILES: then the pool guard goes on, and systemd need not read its units again
+	case $1 in *.service* | *versions.json*) return 1 ;; esac
+	starts_at_boot "$SUPERVISOR_UNIT" || return
+	[ ! -e $ON_NODE/versions.json ] || { unit_runs "$VERSIONS_UNIT" && starts_at_boot "$VERSIONS_UNIT"; }
 }
 
 mark_untried() { # the rehearsal's record
@@ -199,8 +221,11 @@ mark_untried() { # the rehearsal's record
 }
 
 enable_unit() { # UNIT: and start it anew
+	systemctl -q enable "$1" && env sync -f $UNITS && restart_unit "$1" # `enable` also makes systemd read the file
+}
+
+restart_unit() { # UNIT
 	local uptime began
-	systemctl -q enable "$1" && env sync -f $UNITS || return # `enable` also makes systemd read the file
 	now && began=${uptime%.*}
 	systemctl restart "$1" && return
 	now && journalctl -q -u "$1" -n 8 -o cat --since "-$((${uptime%.*} - began + 2))s" # older lines would suggest a wrong cause

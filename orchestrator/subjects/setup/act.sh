@@ -1,7 +1,7 @@
 # Writing the files of the layers.
 # Needs: node/lease.sh
 write_files() { # PATH MODE CONTENT...: all are on disk, whole, before the first takes its place; what was there is kept beside it
-	local paths='' folders='' folder path words
+	local paths='' folders='' reloads='' folder path words
 	while [ $# -ge 3 ]; do
 		paths="$paths $1"
 		case " $folders " in *" ${1%/*} "*) ;; *)
@@ -22,12 +22,18 @@ write_files() { # PATH MODE CONTENT...: all are on disk, whole, before the first
 		cmp -s "$path.new" "$path" || [ ! -e "$path" ] || cp -p "$path" "$path.before" || { unwritten "$path" $paths; return 1; }
 	done
 	sync $(for path in $paths; do printf '%s.new ' "$path"; done) || return
-	for path in $paths; do # corosync.conf keeps its time if nothing in it is new: a corosync that began before that has an older one
-		if [ "${path##*/}" = corosync.conf ] && cmp -s "$path.new" "$path"; then rm -f "$path.new"; else mv "$path.new" "$path" || return; fi
+	for path in $paths; do # a unit and corosync.conf keep their time if nothing in them is new, or their daemon would seem to have an older one
+		case $path in
+		*/nfs-server.service.d/* | */smbd.service.d/* | */orchestrate-nfs-state.service*) ! is_same "$path" || continue; reloads=yes ;;
+		*/corosync.conf) ! is_same "$path" || continue ;;
+		esac
+		mv "$path.new" "$path" || return
 	done
 	sync $folders || return
-	case $paths in */nfs-server.service.d/* | */smbd.service.d/* | */orchestrate-nfs-state.service*) systemctl daemon-reload ;; esac # now, so that no take-over has to
+	[ -z "$reloads" ] || systemctl daemon-reload # now, so that no take-over has to
 }
+
+is_same() { cmp -s "$1.new" "$1" && rm "$1.new"; } # PATH: PATH.new is then removed
 
 unwritten() { # PATH [PATH...]: dash's printf says "I/O error" for whatever it was
 	printf '%s could not be written; there: %s\n' "$1" "$(df -P "${1%/*}" | tail -n 1)"
