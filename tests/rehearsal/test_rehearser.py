@@ -122,6 +122,18 @@ async def a_bmc_that_refuses_is_asked_rarely_unless_up_asks(node):
     assert not (node.folder / "request").exists()
 
 
+async def a_request_right_after_a_good_rehearsal_needs_no_second_one(node):
+    for pause, rehearsals in ((0, 1), (20, 2)):
+        await anyio.sleep(pause)
+        (node.folder / "request").touch()
+        assert await node.failures_after(5) == []
+        assert (node.calls["try_systemd"], (node.folder / "request").exists()) == (rehearsals, False)
+    node.changes += 1
+    (node.folder / "request").touch()
+    await node.failures_after(5)
+    assert node.calls["try_systemd"] == 3
+
+
 async def nothing_is_tried_during_a_command_or_without_the_peer(node):
     before, node.leases = node.calls.copy(), ((ONE, "admin:1:0"),)
     await anyio.sleep(120)
@@ -141,6 +153,7 @@ async def an_old_copy_is_told_until_the_markers_are_the_same_again(node):
         a_decay_is_told_within_two_minutes_and_so_is_its_end,
         a_trial_is_repeated_only_if_its_inputs_have_changed,
         a_firewall_is_compared_in_each_round,
+        a_request_right_after_a_good_rehearsal_needs_no_second_one,
         a_change_of_the_system_changes_the_checksum_so_that_the_node_gets_a_look,
         without_inotify_each_round_tries_everything,
         one_failure_is_no_alarm,

@@ -14,7 +14,7 @@ from states.diagnosis.take_over_doubts import doubt_about_next_boot, doubt_about
 from states.model.facts import ClusterFacts
 
 WAIT_SECONDS = 120.0
-ASK_AND_WAIT = 'true >"$0" && while [ -e "$0" ]; do sleep 1; done'
+ASK_AND_WAIT = 'true >"$0" && while [ -e "$0" ]; do sleep 0.3; done'
 
 
 def nodes_to_rehearse(facts: ClusterFacts) -> list[str]:

@@ -34,7 +34,7 @@ ROUND_SECONDS, THOROUGH_SECONDS = 50.0, 900.0
 CONFIRM_SECONDS = 15.0
 """Before a new failure is tried again. By then a peer that has just died is missed, or has got the same change."""
 LOGIN_PAUSES_SECONDS = (0.0, 90.0, 180.0, 600.0)
-RENEW_SECONDS, POLL_SECONDS = 20.0, 2.0
+RENEW_SECONDS, POLL_SECONDS, QUICK_POLL_SECONDS, RECENT_SECONDS = 20.0, 2.0, 0.25, 15.0
 
 
 @frozen
@@ -80,6 +80,8 @@ class Rehearser:
     _unwatched: bool = False
     _round_at: float = -math.inf
     _thorough_at: float = -math.inf
+    _rehearsed_anew_at: float = -math.inf
+    _started_at: float = Factory(anyio.current_time)
 
     @property
     def peer(self) -> str:
@@ -96,7 +98,7 @@ class Rehearser:
                 for name in self.runner.config.service:
                     group.start_soon(self._compare_markers_forever, name)
                 while True:
-                    await anyio.sleep(POLL_SECONDS)
+                    await anyio.sleep(QUICK_POLL_SECONDS if self._may_be_awaited() else POLL_SECONDS)
                     await self._rehearse_if_due()
         except Exception as error:
             self.log.warning("rehearsal_broke_off", seen=repr(error), exc_info=error)
@@ -131,6 +133,10 @@ class Rehearser:
     async def _rehearse_if_due(self) -> None:
         self._forget_services_under_repair()
         situation, now, requested = self._situation_if_calm(), anyio.current_time(), self.request.exists()
+        if requested and situation is not None and self._is_result_still_good(situation):
+            with self._logging_os_errors():
+                self.request.unlink(missing_ok=True)
+            return
         anew = requested or situation != self._rehearsed
         if situation is None or not (anew or now - self._round_at >= ROUND_SECONDS):
             return
@@ -143,11 +149,25 @@ class Rehearser:
             return
         self._rehearsed, self._changes_tried, self._round_at = situation, changes, now
         self._thorough_at = now if thorough else self._thorough_at
+        self._rehearsed_anew_at = anyio.current_time() if anew else self._rehearsed_anew_at
         self._publish()
         with self._logging_os_errors():
             if requested:
                 self.request.unlink(missing_ok=True)
             keep_reserve()
+
+    def _may_be_awaited(self) -> bool:
+        """Whether this supervisor has just started or rehearsed, so that an `up` may be waiting for its result."""
+        return anyio.current_time() - max(self._started_at, self._rehearsed_anew_at) < RECENT_SECONDS
+
+    def _is_result_still_good(self, situation: Situation) -> bool:
+        """Whether all trials have just passed, and nothing has changed since they began. `up` asks for a rehearsal while
+        a new supervisor is making its first one."""
+        is_recent = anyio.current_time() - self._rehearsed_anew_at < RECENT_SECONDS
+        if situation != self._rehearsed or self._failures or self._untried or not is_recent:
+            return False
+        self._count_changes(standing_by=bool(situation.standing_by))
+        return not self._unwatched and self._changes_seen == self._changes_tried
 
     def _forget_services_under_repair(self) -> None:
         """If a supervisor moves a service away, it has failed here. Only a typed `move` proves the settings."""

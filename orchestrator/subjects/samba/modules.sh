@@ -19,7 +19,9 @@ share_modules() { # sets $needs_fileid for add_modules
 	esac
 	printf '# written by orchestrate whenever it starts smbd: our modules around those that smb.conf gives to each share\n'
 	! grep -q 'clustering = yes$' "$SHARES" || needs_fileid=yes
-	printf '%s\n' "$shown" | each_share_below add_modules "$@"
+	# A shell reads a pipe byte by byte, and usually no share lacks anything. So the lines that decide are read first.
+	[ -z "$(printf '%s\n' "$shown" | grep -E '^\[|path = |vfs objects = |full_audit:prefix = |syncops:onmeta = ' | each_share_below add_modules "$@")" ] ||
+		printf '%s\n' "$shown" | each_share_below add_modules "$@"
 	rm -f "$SHARES.plain" "$plain"
 }
 # As `each_share_below` calls it. Samba forgets a share's options with a colon when its section begins again.
