@@ -64,6 +64,7 @@ from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import Direction
 from states.model.supervisor_status import reload_advice
 from states.model.usual_errors import way_on
+from states.subjects import import_all_parts
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 OLD_CONFIG_KEPT_ADVICE = "correct the file, then send SIGHUP. Until then the old configuration stays in use"
@@ -113,6 +114,7 @@ class SupervisorDaemon:
     async def run(self) -> None:
         """Supervise until SIGTERM. An error in one cluster does not end the others. If no cluster is left, the last
         error is raised: ConfigError, JournalError, or LeaseHeldError if another supervisor watches."""
+        import_all_parts()
         try:
             self._configs = load_all_configs(self.paths, self._report_bad_config)
         except ConfigError:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from functools import cache
 from importlib import import_module
 from importlib.util import find_spec
+from types import ModuleType
 from typing import Any
 
 SUBJECTS = (
@@ -43,9 +44,23 @@ SUBJECTS = (
 """From the disks upwards. Problems of the same severity are shown in this order."""
 
 
+ASKED_LATE = ("plan", "assessment", "problems")
+"""The files that the core asks while it decides, and not when it is imported."""
+
+
+@cache
+def _modules_of_subjects(file: str, parent: str) -> tuple[ModuleType, ...]:
+    folders = (f"{parent}.{subject}" for subject in SUBJECTS)
+    return tuple(import_module(f"{one}.{file}") for one in folders if find_spec(one) and find_spec(f"{one}.{file}"))
+
+
 @cache
 def exported_by_subjects(file: str, name: str, parent: str = __name__) -> tuple[Any, ...]:
     """Return `name` from that file of each subject that has both. `parent`: the package with the subjects' folders."""
-    folders = (f"{parent}.{subject}" for subject in SUBJECTS)
-    modules = (import_module(f"{one}.{file}") for one in folders if find_spec(one) and find_spec(f"{one}.{file}"))
-    return tuple(getattr(module, name) for module in modules if hasattr(module, name))
+    return tuple(getattr(module, name) for module in _modules_of_subjects(file, parent) if hasattr(module, name))
+
+
+def import_all_parts() -> None:
+    """For a supervisor, whose take-over must not wait for the system disk."""
+    for file in ASKED_LATE:
+        _modules_of_subjects(file, __name__)

@@ -12,7 +12,7 @@ from attrs import evolve
 from click.testing import CliRunner
 
 from orchestrator.errors import ConfigError, StepFailedError
-from orchestrator.subjects.domain.findings import JoinRequest, join_domain
+from orchestrator.subjects.domain.membership import JoinRequest, join_domain
 from orchestrator.subjects.domain.node_calls import DomainNodes
 from orchestrator.subjects.domain.settings import wanted_membership
 from orchestrator.transport import CommandNotSent, TransportFailure

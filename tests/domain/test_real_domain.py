@@ -17,7 +17,7 @@ from fixtures.lab.layout import GFS2_PACKAGES
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.remote_command import RUN_STDIN_SCRIPT
 from orchestrator.subjects.domain import command
-from orchestrator.subjects.domain.findings import JoinRequest, domain_findings, find_joining_node, join_domain
+from orchestrator.subjects.domain.membership import JoinRequest, domain_findings, find_joining_node, join_domain
 from orchestrator.subjects.domain.node_calls import DomainNodes
 from orchestrator.subjects.domain.settings import start_domain_argv
 from orchestrator.subjects.samba.files import render_samba_conf

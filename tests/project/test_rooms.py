@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from states.subjects import SUBJECTS
+from states.subjects import ASKED_LATE, SUBJECTS
 from tests.project.rooms_support import named
 
 HERE = Path(__file__).parents[2]
@@ -103,7 +103,7 @@ def _contract_calls_in(module, text):
 
 
 def files_of_subjects(asker, file):
-    parent = "states" if "from states.subjects import" in modules()[asker].read_text() else "orchestrator"
+    parent = "states" if "from states.subjects import exported" in modules()[asker].read_text() else "orchestrator"
     return [name for subject in SUBJECTS if (name := f"{parent}.subjects.{subject}.{file}") in modules()]
 
 
@@ -118,6 +118,11 @@ def test_each_part_of_the_contract_is_exported_and_explained():
     for module, file, name, _ in contract_calls():
         assert any(hasattr(import_module(one), name) for one in files_of_subjects(module, file)), (module, name)
         assert any(row.startswith(f"| `{file}.py`") and f"`{name}`" in row for row in rows), (file, name)
+
+
+def test_a_supervisor_has_imported_each_part_that_a_decision_asks_for():
+    calls = [one for one in contract_calls() if one[0].startswith("states.") and one[0] != "states.machines.all_tables"]
+    assert {file for _, file, _, is_at_import in calls if not is_at_import} == set(ASKED_LATE)
 
 
 def test_imports_point_one_way():

@@ -1,4 +1,5 @@
-"""For `check`: asks testparm and exportfs on each node what it offers, looks at those folders, and tries the owner's shares."""
+"""For `check`: compares the nodes, asks testparm and exportfs on each one what it offers, looks at those folders, and
+tries the owner's shares."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError
 from orchestrator.run.job import JobSite
-from orchestrator.subjects.domain.findings import JoinRequest, find_joining_node, join_domain, serving_by_node
+from orchestrator.subjects.domain.membership import JoinRequest, find_joining_node, join_domain, serving_by_node
 from orchestrator.subjects.domain.node_calls import DomainNodes
 from orchestrator.subjects.domain.settings import wanted_membership
 from orchestrator.subjects.shares.access import admits_every_user

@@ -21,8 +21,6 @@ CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 OPTION = re.compile(r"[A-Za-z][A-Za-z0-9_-]*")
 MODES = ("agent", "manual")
 ACTIONS = ("off", "reboot")
-
-
 MOST_DEVICES = 8
 
 

@@ -1,4 +1,4 @@
-"""Finds mistakes in the sections [service.NAME]."""
+"""Finds mistakes in the sections [service.NAME], and fills in the defaults that they imply."""
 
 from __future__ import annotations
 
