@@ -49,8 +49,8 @@ class Pair:
         assert done.returncode == code, f"{words}: {done.returncode}\n{done.stdout.decode()}{done.stderr.decode()}"
         return done.stdout.decode()
 
-    async def seen(self) -> Any:
-        return json.loads(await self.orchestrate("status", "--json"))
+    async def seen(self, code: int = 0) -> Any:
+        return json.loads(await self.orchestrate("status", "--json", code=code))
 
     async def type(self, index: int, script: str) -> int:
         """A human at a node."""
@@ -142,7 +142,7 @@ async def test_a_split_brain_is_named_and_recovered(tmp_path: Path) -> None:
             machine.files.write(RES, ours)
         before = [half.cells for half in volume.pair.halves]
         await nodes.orchestrate("up", "-q", code=3)
-        seen = await nodes.seen()
+        seen = await nodes.seen(code=10)
         assert seen["resources"]["r0"]["state"] == "SplitBrain"
         assert "it is SplitBrain" in await nodes.orchestrate("check", code=3)
         # nobody has seen yet what would be lost
