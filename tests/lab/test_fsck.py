@@ -58,7 +58,7 @@ def test_damage_is_an_alarm_until_it_is_repaired(layout, tmp_path, monkeypatch):
         lab.run(N1, "fsfreeze -f /srv/files && fsfreeze -u /srv/files", check=True)  # the journal gives up the inode
         pair.both(DROP_CACHES)
         lab.run(N1, f"{DAMAGE[layout].format(inode=inode, device=device)} && {DROP_CACHES}", check=True)
-        lab.run(N1, f"timeout 20 smbclient //localhost/files -U {day.USER}%{day.PASSWORD} -c 'del bad'")
+        lab.run(N1, f"timeout 20 rm {TOP}/bad")  # over SMB, it would only move to the recycle bin
         until(lambda: ALARM in alarms(pair), "the damage is named")
         if layout == day.BOTH_SERVE:  # after the withdrawal, Linux hangs or crashes
             until(lambda: re.search(f"orchestrate fence|switch {N1} on", status(pair)), "a restart is advised")

@@ -19,11 +19,11 @@ PAGE = "python3 -c 'import urllib.request as r; print(r.urlopen(\"http://localho
 REMOVE_KEYS = "sed -i /orchestrate-node/d /root/.ssh/authorized_keys"
 BREAK_SYSTEM_DISK = "sync; mount -o remount,errors=remount-ro /; echo test >/sys/fs/ext4/ubda/trigger_fs_error"
 LEFT_BEHIND = (
-    "ls -d /etc/orchestrate/node /usr/local/lib/orchestrate /usr/local/bin/orchestrate "
-    "/etc/systemd/system/orchestrate-* /etc/systemd/system/session-* 2>/dev/null; "
-    "grep orchestrate-node /root/.ssh/authorized_keys; "
-    "drbdsetup show | grep fencing"
+    "ls -d /etc/orchestrate/node/key* /etc/orchestrate/node/cluster.toml /usr/local/lib/orchestrate /usr/local/bin/orchestrate "
+    "/etc/systemd/system/orchestrate-node* /etc/systemd/system/orchestrate-steps* 2>/dev/null; "
+    "grep orchestrate-node /root/.ssh/authorized_keys"
 )
+"""The hand-over and DRBD's fencing are not listed, because a pair has them without `on_nodes`, too."""
 
 
 @pytest.fixture(scope="module")

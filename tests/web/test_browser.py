@@ -21,6 +21,7 @@ from orchestrator.web import PageAccessGuard
 from states.health.assessment import Assessment
 from states.health.problem_kinds import DIVERGED, FENCING, NOT_SERVED
 from states.history.records import Deed, DeedKind
+from states.model.copy_age import ticket_words
 from states.model.drill_record import DrillRecord, DrillResult
 from states.model.facts import ClusterFacts, LayerFact
 from states.model.fullness import Fullness
@@ -342,7 +343,10 @@ def test_incidents_are_drawn_and_told_as_text_in_local_time(page: Opened) -> Non
 def test_a_standby_is_ready_to_take_over(page: Opened, tmp_path: Path) -> None:
     page.config = loaded(tmp_path, FENCED_SERVICE)
     page.board.histories["NASCluster"] = RecentHistory()
-    page.see(service_on_one(page.config))
+    facts = service_on_one(page.config)
+    for node in facts.nodes:
+        facts = facts.with_node(evolve(node, tickets=(("r0", " ".join(ticket_words(node.side("r0")))),)))
+    page.see(facts)
     page.until(f"If {ONE} is lost, {OTHER} takes over by itself.")
     standby = page.browser.run("document.querySelectorAll('.node')[1].innerText")
     assert ("Ready to take over" in standby, "parts are up" in standby) == (True, False)
