@@ -132,7 +132,8 @@ def test_a_command_fails_if_the_arrow_is_wrong(arrow, pytestconfig, tmp_path):
 
 
 if __name__ == "__main__":
-    if pytest.main(sys.argv[2:]) != pytest.ExitCode.OK:
+    # A process can call pytest.main only once: a second call finds the plugins imported.
+    if subprocess.run([sys.executable, "-m", "pytest", *sys.argv[2:]], check=False).returncode:
         sys.exit("these tests do not pass even with the right arrow")
     with spoilt(ARROWS[sys.argv[1]]):
         sys.exit(pytest.main(sys.argv[2:]))
