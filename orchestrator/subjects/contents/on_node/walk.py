@@ -42,14 +42,18 @@ def open_path(top: str, names: Sequence[str]) -> tuple[int, tuple[str, ...]]:
     descriptor, true_names = open_folder(os.path.realpath(top)), []
     for name in names:
         try:
-            listed = os.listdir(descriptor)  # noqa: PTH208 - a path may be too long
-            alike = sorted(one for one in listed if fold_case(one) == fold_case(name))
-            true_names.append(name if name in alike or not alike else alike[0])
+            true_names.append(_true_name(descriptor, name))
             below = open_folder(true_names[-1], descriptor)
         finally:
             os.close(descriptor)
         descriptor = below
     return descriptor, tuple(true_names)
+
+
+def _true_name(folder: int, name: str) -> str:
+    if os.access(name, os.F_OK, dir_fd=folder, follow_symlinks=False):
+        return name
+    return min((one for one in os.listdir(folder) if fold_case(one) == fold_case(name)), default=name)
 
 
 def _in_order_of_disk(entries: Iterator[os.DirEntry[str]]) -> Iterator[os.DirEntry[str]]:
