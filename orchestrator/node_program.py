@@ -17,6 +17,8 @@ SOURCES = (
     "orchestrator/subjects/contents/on_node/*.py",
     "orchestrator/subjects/move_in/apple_double.py",
     "orchestrator/subjects/move_in/on_node.py",
+    "orchestrator/subjects/move_in/own_rights.py",
+    "orchestrator/subjects/move_in/source_list.py",
     "orchestrator/subjects/placing/file_rights.py",
     "orchestrator/subjects/placing/on_node.py",
     "orchestrator/subjects/quotas/on_node/*.py",

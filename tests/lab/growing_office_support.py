@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import subprocess
 from contextlib import contextmanager
 
 from fixtures.lab import LabSpec
@@ -45,3 +46,10 @@ def blank_disk(pair, node, number):
     with image.open("r+b") as file:
         file.truncate(0)
         file.truncate(size)
+
+
+def as_client(pair, who, program, *words):
+    """Returns what it printed, also if it failed."""
+    argv = [*pair.lab.network.enter(), program, f"//{who.addresses[0]}/{who.share}", f"-U{who.user}%{who.password}"]
+    done = subprocess.run([*argv, *words], cwd=pair.folder, capture_output=True, text=True, timeout=600, check=False)
+    return done.stdout + done.stderr

@@ -1,9 +1,10 @@
 """`move-in` from an SMB share, which needs a real kernel. tests/users/test_old_nas.py has the other sources."""
 
 import pytest
+from attrs import evolve
 
 from tests.lab import working_day_support as day
-from tests.lab.growing_office_support import office, typed
+from tests.lab.growing_office_support import as_client, office, typed
 from tests.lab.versions_support import serving
 from tests.users.apple_double_support import FINDER_INFO, apple_double
 
@@ -21,6 +22,22 @@ def copy_from_own_share(pair):
     assert ("Files copied: 1" in said, "Nothing is wrong" in said) == (True, True)
     day.smbclient(pair, anna, ['get "new/Brief für Zoë" back', f'put {text} "new/Brief für Zoë"'])
     assert (pair.folder / "back").read_bytes() == (pair.folder / text).read_bytes()
+    keep_rights_that_were_set_here(pair, anna, text, f"echo {day.PASSWORD} | {line}")
+
+
+def keep_rights_that_were_set_here(pair, anna, text, copy):
+    day.smbclient(pair, anna, ["mkdir old/hr", f"put {text} old/hr/first"])
+    typed(pair, copy)
+    typed(pair, f"echo {day.PASSWORD} | orchestrate user add --password-stdin boss --group admins")
+    typed(pair, f"echo {day.PASSWORD} | orchestrate user add --password-stdin bob")
+    boss, bob = evolve(anna, user="boss"), evolve(anna, user="bob")
+    day.smbclient(pair, anna, [f"put {text} new/hr/hers"])
+    assert not as_client(pair, boss, "smbcacls", "new/hr", "--set", "ACL:bob:ALLOWED/OI|CI/FULL")
+    day.smbclient(pair, anna, ["mkdir old/hr/later", f"put {text} old/hr/later/file"])
+    assert "keep the rights set on the pair: 1" in typed(pair, copy)
+    for name in ("new/hr/first", "new/hr/later/file"):
+        day.smbclient(pair, bob, [f"put {text} {name}"])
+        assert "ACCESS_DENIED" in as_client(pair, anna, "smbclient", "-c", f"get {name} back")
 
 
 def copy_files_of_a_mac(pair):

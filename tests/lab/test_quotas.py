@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -12,7 +11,7 @@ from attrs import evolve
 
 from orchestrator.subjects.versions.paths import format_time
 from tests.lab import working_day_support as day
-from tests.lab.growing_office_support import office, typed
+from tests.lab.growing_office_support import as_client, office, typed
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
 from tests.lab.versions_support import listed, serving
@@ -37,13 +36,6 @@ def add_team(pair, layout):
     typed(pair, f"echo {day.PASSWORD} | orchestrate user add --password-stdin bob")
     anna = day.Server(day.ADDRESSES[layout], "team")
     return pair, anna, evolve(anna, user="bob", addresses=anna.addresses[::-1])
-
-
-def as_client(pair, who, program, *words):
-    """Returns what it printed, also if it failed."""
-    argv = [*pair.lab.network.enter(), program, f"//{who.addresses[0]}/{who.share}", f"-U{who.user}%{who.password}"]
-    done = subprocess.run([*argv, *words], cwd=pair.folder, capture_output=True, text=True, timeout=600, check=False)
-    return done.stdout + done.stderr
 
 
 def fill(pair, who):

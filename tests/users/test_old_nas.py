@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import subprocess
 from functools import partial
 
 import anyio
@@ -66,6 +67,45 @@ def copies_twice(pair, line, node, old):
     assert pair.type(line)["deleted"] == 2
     found = node.run("cd /srv/files/office; ls -d @eaDir old two* late *-here; stat -c %a:%G .").stdout
     assert found.split() == ["edited-here", "late", "made-here", "2770:smb-shares"]
+    keeps_the_files_of_a_disk_that_is_away(pair, line, node, old)
+
+
+def keeps_the_files_of_a_disk_that_is_away(pair, line, node, old):
+    listing = partial(node.run, "cd /srv/files/office; find . ! -name other | sort", check=True)
+    before = listing().stdout
+    old.run("mount -t tmpfs none /volume1/office", check=True)
+    pair.type(line, code=4)
+    assert "office is empty" in "".join(pair.visible[-2:])
+    old.run("touch /volume1/office/other", check=True)
+    done = pair.type(line)
+    assert (done["copied"], done["deleted"], done["spared"], listing().stdout) == (1, 0, 7, before)
+    old.run("umount /volume1/office", check=True)
+    node.run("rm /srv/files/office/other", check=True)
+
+
+def keeps_rights_that_were_set_here(pair, node, old):
+    """The old server shows all as open, as one with ACLs of its own does. To rsync, the brackets would be a wildcard."""
+    line, folder = "move-in root@old-nas:/volume1/open office/open", "a/pay [1]"
+    make = 'umask 0; mkdir -p "/volume1/open/$1" && cd /volume1/open && shift && for one; do date +%N >"$one"; done'
+    old.run(make, folder, f"{folder}/first", "single", "a/plain", check=True)
+    pair.type(line)
+    pair.type("user add boss --group admins", "the-word")
+    for name, flags in ((folder, "OI|CI"), ("single", "0")):
+        acl = ("--set", f"ACL:anna:ALLOWED/{flags}/FULL")
+        subprocess.run(pair.client("smbcacls", "boss", "the-word", f"open/{name}", *acl, share="office"), check=True)
+    for _ in range(2):
+        old.run(make, folder, f"{folder}/later", "single", check=True)
+        old.run("cd /volume1/open && chown bob a/plain && chmod 600 a/plain && touch -d '+1 min' single", check=True)
+        assert pair.type(line)["own_rights"] == 2
+        for name, reader in {
+            f"{folder}/first": "anna",
+            f"{folder}/later": "anna",
+            "single": "anna",
+            "a/plain": "bob",
+        }.items():
+            get = f'get "open/{name}" /dev/null'
+            assert [one for one in USERS if pair.can(one, "the-word", get, share="office")] == [reader], name
+        assert node.run("cat /srv/files/office/open/single").stdout == old.run("cat /volume1/open/single").stdout
 
 
 def copies_with_a_password_and_from_a_folder(pair, node, old):
@@ -109,5 +149,6 @@ def test_everybody_has_the_rights_of_before(tmp_path):
         assert rights(first) == before
         assert pair.can("anna", "the-word", "put /etc/hosts hr/new", share="office")
         copies_with_a_password_and_from_a_folder(pair, first, old)
+        keeps_rights_that_were_set_here(pair, first, old)
         assert not pair.can("bob", "the-word", "get hr/new /dev/null", share="office")
         assert first.run("smbcacls //127.0.0.1/office / -U anna%the-word --set ACL:anna:ALLOWED/0/FULL").returncode

@@ -66,7 +66,13 @@ def _password_for(source: job.Source, *, from_stdin: bool) -> str:
 def _lines_of(done: job.Copied) -> list[str]:
     lines = [f"Files copied: {done.copied:,}"]
     lines += [f"Deleted, because the old server no longer has them: {done.deleted:,}"] * bool(done.deleted)
+    if done.spared:
+        lines += [
+            f"warning: The old server no longer has {done.spared:,} files that were copied before, which is most of them. "
+            "They stay on the pair. If you do not need them, delete them there."
+        ]
     lines += [f"Left as they are, because they are newer on the pair: {done.newer_here:,}"] * bool(done.newer_here)
+    lines += [f"Files and folders that keep the rights set on the pair: {done.own_rights:,}"] * bool(done.own_rights)
     lines += [f"Files ._NAME of Macs that are now a part of NAME: {done.converted:,}"] * bool(done.converted)
     if done.errors:
         lines += ["Some files could not be copied. Correct that, and type the same again:"]

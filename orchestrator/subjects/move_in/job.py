@@ -18,7 +18,7 @@ from orchestrator.remote_command import CommandEffect
 from orchestrator.run.job import JobSite, running_job
 from orchestrator.subjects.contents.node_programs import follow_on_node
 from orchestrator.subjects.contents.trees import look_at_trees
-from orchestrator.subjects.shares.section import STATE_FOLDER
+from orchestrator.subjects.shares.section import SHARES_GID, STATE_FOLDER
 from orchestrator.subjects.versions.paths import PathInMount
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.machines.requests import MOVE_IN
@@ -69,12 +69,15 @@ def parse_source(text: str, user: str) -> Source:
 @frozen
 class Copied:
     """`found`: names at the source. `newer_here`: files that were left, because they are newer on the pair.
-    `converted`: see `apple_double.py`. `errors`: the first ones, if some files could not be copied."""
+    `spared`, `own_rights` and `converted`: see `source_list.py`, `own_rights.py` and `apple_double.py`. `errors`: the
+    first ones, if some files could not be copied."""
 
     found: int = 0
     copied: int = 0
     deleted: int = 0
+    spared: int = 0
     newer_here: int = 0
+    own_rights: int = 0
     converted: int = 0
     errors: Sequence[str] = ()
 
@@ -97,6 +100,7 @@ async def move_in(site: JobSite, source: Source, target: PathInMount, show: Call
         request = {
             "source": source.place,
             "user": source.user,
+            "gid": SHARES_GID,
             "has_streams": bool(config.samba.streams),
             "password_file": await _send_password(site, node, source),
         }

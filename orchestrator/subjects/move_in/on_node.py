@@ -1,8 +1,4 @@
-"""Runs rsync on the node that serves, as root, and prints its progress and its result as lines of JSON.
-
-rsync's own --delete would also delete what clients have made on the pair. So a list keeps what earlier runs have found
-at the source, and only those files go when the source has lost them.
-"""
+"""Runs rsync on the node that serves, as root, and prints its progress and its result as lines of JSON."""
 
 from __future__ import annotations
 
@@ -26,6 +22,8 @@ from typing import IO, Any
 
 from orchestrator.subjects.contents.on_node.walk import open_path
 from orchestrator.subjects.move_in import apple_double
+from orchestrator.subjects.move_in.own_rights import OwnRights
+from orchestrator.subjects.move_in.source_list import delete_what_is_gone, path_of
 from orchestrator.subjects.placing.file_rights import read_rights, set_rights
 from orchestrator.subjects.quotas.on_node.record import SHARE_OWNERS
 from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
@@ -36,17 +34,20 @@ OLD_SYSTEMS_OWN = (
     *(".zfs", ".recycle", "lost+found", ".orchestrate", ".ctdb", "$RECYCLE.BIN", "System Volume Information"),
 )
 RSYNC = (
-    *("rsync", "--recursive", "--links", "--times", "--sparse", "--perms", "--owner", "--group", "--update"),
+    *("rsync", "--recursive", "--links", "--times", "--sparse", "--update", "--from0"),
     *("--protect-args", "--no-inc-recursive", "--info=progress2,flist2,skip1", "-ii8", "--out-format=%i|%M|%n"),
     *(f"--exclude={name}/" for name in OLD_SYSTEMS_OWN),
 )
-WITH_RIGHTS = ("--hard-links", "--acls", "--xattrs", "--filter=-x! user.*", "--groupmap=users:smb-shares")
-FOR_ALL_USERS = ("--chown=root:smb-shares", "--chmod=D2770,F660")
+WITH_STREAMS = ("--hard-links", "--xattrs", "--filter=-x! user.*")
+OLD_RIGHTS = ("--perms", "--owner", "--group", "--acls", "--groupmap=users:smb-shares")
+FOLDERS_RIGHTS = ("--chmod=D2770,F660",)
+"""Without --perms, what exists keeps its rights. What is new gets this mode, less what its folder's default ACL denies."""
 SSH = "ssh -o StrictHostKeyChecking=accept-new -o ConnectTimeout=20 -o ServerAliveInterval=30 -o NumberOfPasswordPrompts=1"
 MOUNT_AND_RUN = 'mount -t cifs -o "ro,$2" -- "$0" "$1" && shift 2 && exec "$@"'
 ITEM = re.compile(rb"([<>ch.][fdLDS].{9})\|([\d/:-]+)\|(.*)", re.DOTALL)
 PERCENT = re.compile(rb" *[\d,.]+ +(\d+)% ")
 VANISHED, PARTIAL = 24, 23
+GOES_ON = (0, VANISHED, PARTIAL)
 MOST_ERRORS, PROGRESS_SECONDS = 20, 0.5
 
 
@@ -65,9 +66,17 @@ def main(word: str, request: str = "") -> None:
 
 
 def copy(
-    source: str, user: str, password_file: str, mount: str, names: list[str], state_folder: str, *, has_streams: bool
+    source: str,
+    user: str,
+    password_file: str,
+    mount: str,
+    names: list[str],
+    state_folder: str,
+    gid: int,
+    *,
+    has_streams: bool,
 ) -> dict[str, Any]:
-    """Copy `source` into the folder `names` of the mount, which keeps its own rights."""
+    """Copy `source` into the folder `names` of the mount, which keeps its own rights. `gid`: the group of all clients."""
     environment = {**os.environ, "TZ": "UTC", "LC_ALL": "C"}
     if password_file:
         environment["PASSWD"] = os.fsdecode(Path(password_file).read_bytes())
@@ -80,19 +89,25 @@ def copy(
     with ExitStack() as stack:
         stack.callback(set_rights, top, read_rights(top))
         scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/run")))
-        argv = _command(source, user, scratch, environment)
-        earlier = listed.stat().st_size if listed.exists() else 0
         file = stack.enter_context(open(os.open(listed, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600), "ab+"))  # noqa: PTH123 - Path.open takes no mode for a new file
-        counts, code, errors = _follow(argv, environment, file)
+        file.seek(0)
+        own = OwnRights(map(path_of, file))
+        stack.callback(own.give_back)
+        earlier, commands = file.tell(), _commands(source, user, scratch, environment, own)
+        os.setgid(gid)  # for new files in a folder that hands down no group
+        counts = Counter(own_rights=len(own.topmost))
+        code, errors = _follow_each(commands, environment, file, counts)
         if has_streams:
             file.seek(earlier)
-            counts["converted"] = sum(_convert_if_of_mac(_path_of(line)) for line in file if b"._" in line)
+            counts["converted"] = sum(_convert_if_of_mac(path_of(line)) for line in file if b"._" in line)
             counts["copied"] = max(counts["copied"] - counts["converted"], 0)
+        if code == 0 and counts["found"] == len(commands):  # each has found only the top
+            sys.exit(f"{source} is empty. If a disk belongs there, mount or unlock it, and type the same again")
         if code == 0:
-            counts["deleted"] = _delete_what_is_gone(file, earlier, listed)
+            counts.update(delete_what_is_gone(file, earlier, listed))
     join_quotas(mount, [true_names])
     subprocess.run(["sync", "-f", mount], check=True)
-    if code not in (0, VANISHED, PARTIAL) or not counts["found"]:
+    if code not in GOES_ON or not counts["found"]:
         sys.exit("\n".join(errors) or f"rsync has ended with {code}")
     return {**counts, "errors": errors if code == PARTIAL else []}
 
@@ -109,13 +124,13 @@ def _open_or_make(mount: str, names: list[str]) -> tuple[int, tuple[str, ...]]:
     return open_path(mount, names)
 
 
-def _command(source: str, user: str, scratch: Path, environment: dict[str, str]) -> list[str]:
+def _commands(source: str, user: str, scratch: Path, environment: dict[str, str], own: OwnRights) -> list[list[str]]:
     """The password goes through the environment. A share is mounted where only rsync sees it, so it ends with rsync."""
     if source.startswith("//"):
         login = ",".join(filter(None, (f"username={user}" if user else "guest", "iocharset=utf8")))
         environment.setdefault("PASSWD", "")
-        rsync = *RSYNC, *FOR_ALL_USERS, "--", f"{scratch}/", "."
-        return ["unshare", "--mount", "sh", "-c", MOUNT_AND_RUN, source, str(scratch), login, *rsync]
+        rsync = *RSYNC, *FOLDERS_RIGHTS, "--", f"{scratch}/", "."
+        return [["unshare", "--mount", "sh", "-c", MOUNT_AND_RUN, source, str(scratch), login, *rsync]]
     ssh = f"{SSH} -o BatchMode=yes"
     if "PASSWD" in environment:
         asker = Path("/var/lib/orchestrate/tell-password")  # /run is mounted with noexec
@@ -124,16 +139,40 @@ def _command(source: str, user: str, scratch: Path, environment: dict[str, str])
         asker.chmod(0o700)
         environment.update(SSH_ASKPASS=str(asker), SSH_ASKPASS_REQUIRE="force")
         ssh = SSH
-    return [*RSYNC, *WITH_RIGHTS, f"--rsh={ssh}", "--", f"{source.rstrip('/')}/", "."]
+    parts = [(*OLD_RIGHTS, _filter_option(scratch / "omitted", own.rules_to_omit()))]
+    if own.topmost:
+        parts.append((*FOLDERS_RIGHTS, _filter_option(scratch / "selected", own.rules_to_select())))
+    return [[*RSYNC, *WITH_STREAMS, *one, f"--rsh={ssh}", "--", f"{source.rstrip('/')}/", "."] for one in parts]
 
 
-def _follow(argv: list[str], environment: dict[str, str], listed: IO[bytes]) -> tuple[Counter[str], int, list[str]]:
-    """Add a line to the list for each name of the source. Returns the counts, rsync's exit code, and its first errors."""
-    counts, percent, told_at = Counter[str](), 0, 0.0
+def _filter_option(file: Path, rules: list[str]) -> str:
+    file.write_bytes(os.fsencode("\0".join(rules)))
+    return f"--filter=merge {file}"
+
+
+def _follow_each(
+    commands: list[list[str]], environment: dict[str, str], listed: IO[bytes], counts: Counter[str]
+) -> tuple[int, list[str]]:
+    """Returns the gravest exit code, and the errors. A command that has failed wholly is the last one."""
+    codes, errors = [], []
+    for argv in commands:
+        code, said = _follow(argv, environment, listed, counts)
+        errors += said
+        if code not in GOES_ON:
+            return code, errors
+        codes.append(code)
+    return max(codes, key=GOES_ON.index), errors
+
+
+def _follow(
+    argv: list[str], environment: dict[str, str], listed: IO[bytes], counts: Counter[str]
+) -> tuple[int, list[str]]:
+    """Add each name of the source to the list, and to the counts. Returns rsync's exit code, and its first errors."""
+    percent, told_at = 0, 0.0
     with ExitStack() as stack:
         said = stack.enter_context(tempfile.TemporaryFile())
         streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": said}
-        rsync = stack.enter_context(subprocess.Popen(argv, env=environment, **streams))
+        rsync = stack.enter_context(subprocess.Popen(argv, env=environment, umask=0o007, **streams))
         stack.callback(rsync.terminate)
         for line in _lines(rsync):
             item, progress = ITEM.fullmatch(line), PERCENT.match(line)
@@ -149,19 +188,13 @@ def _follow(argv: list[str], environment: dict[str, str], listed: IO[bytes]) -> 
         code = rsync.wait()
         said.seek(0)
         errors = [one.decode(errors="replace").strip() for one in said.readlines(1 << 16)[:MOST_ERRORS]]
-    return counts, code, errors
+    return code, errors
 
 
 def _lines(rsync: subprocess.Popen[Any]) -> Iterator[bytes]:
     """A line of progress ends with a carriage return. In a name, rsync escapes both ends."""
     for line in io.TextIOWrapper(rsync.stdout or io.BytesIO(), "latin-1"):
         yield line.rstrip("\n").encode("latin-1")
-
-
-def _path_of(line: bytes) -> str:
-    """Of a line of the list, which has rsync's escapes."""
-    escaped = line.partition(b"|")[2][:-1]
-    return os.fsdecode(re.sub(rb"\\#([0-7]{3})", lambda code: bytes([int(code[1], 8)]), escaped))
 
 
 def _convert_if_of_mac(path: str) -> bool:
@@ -176,46 +209,5 @@ def _convert_if_of_mac(path: str) -> bool:
             return apple_double.convert(folder, name)
         except OSError as error:
             if error.errno not in (errno.ENOENT, errno.ENOSPC, errno.E2BIG, errno.ERANGE):
-                raise
-    return False
-
-
-def _delete_what_is_gone(file: IO[bytes], earlier: int, listed: Path) -> int:
-    """Delete what only the first `earlier` bytes of the list have, unless it was changed here. Then drop those bytes."""
-    fresh = listed.with_name(f"{listed.name}.new")
-    file.seek(earlier)
-    present = set()
-    with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as kept:  # noqa: PTH123 - Path.open takes no mode for a new file
-        for line in file:
-            present.add(hash(line.partition(b"|")[2]))
-            kept.write(line)
-    file.seek(0)
-    gone = []
-    while file.tell() < earlier:
-        line = file.readline()
-        written, _, name = line.partition(b"|")
-        if name.endswith(b"\n") and hash(name) not in present:
-            gone.append((_path_of(line), written))
-    deleted = sum(_delete_if_unchanged(path, written) for path, written in sorted(gone, reverse=True))
-    fresh.replace(listed)
-    return deleted
-
-
-def _delete_if_unchanged(path: str, written: bytes) -> bool:
-    """Returns whether that was a file, and is deleted. A folder goes only if it is empty."""
-    *above, name = path.rstrip("/").split("/")
-    with suppress(FileNotFoundError, NotADirectoryError), ExitStack() as stack:
-        folder = open_path(".", above)[0]
-        stack.callback(os.close, folder)
-        found = os.stat(name, dir_fd=folder, follow_symlinks=False)
-        if not stat.S_ISDIR(found.st_mode):
-            is_unchanged = time.strftime("%Y/%m/%d-%H:%M:%S", time.gmtime(found.st_mtime)).encode() == written
-            if is_unchanged:
-                os.unlink(name, dir_fd=folder)
-            return is_unchanged
-        try:
-            os.rmdir(name, dir_fd=folder)
-        except OSError as error:
-            if error.errno != errno.ENOTEMPTY:
                 raise
     return False

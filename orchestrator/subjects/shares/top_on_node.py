@@ -145,6 +145,11 @@ def stored_descriptor(folder: int) -> Descriptor | None:
     return parse_descriptor(blob, digest_at + 64) if is_valid else None
 
 
+def is_stored_by_samba(blob: bytes) -> bool:
+    """Whether Samba has written this attribute for a client. `store_descriptor` leaves the first digest empty."""
+    return any(blob[14:46])
+
+
 def parse_descriptor(blob: bytes, start: int) -> Descriptor:
     """Parse the security descriptor at `start`. The descriptor's offsets count from the start of the attribute."""
     control, owner_at, group_at, auditing_at, acl_at = struct.unpack_from("<2xHIIII", blob, start)
