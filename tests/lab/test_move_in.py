@@ -27,7 +27,7 @@ def copy_from_own_share(pair):
 
 def keep_rights_that_were_set_here(pair, anna, text, copy):
     day.smbclient(pair, anna, ["mkdir old/hr", f"put {text} old/hr/first"])
-    typed(pair, copy)
+    assert "warning" not in typed(pair, copy)
     typed(pair, f"echo {day.PASSWORD} | orchestrate user add --password-stdin boss --group admins")
     typed(pair, f"echo {day.PASSWORD} | orchestrate user add --password-stdin bob")
     boss, bob = evolve(anna, user="boss"), evolve(anna, user="bob")

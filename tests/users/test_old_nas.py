@@ -67,6 +67,9 @@ def copies_twice(pair, line, node, old):
     assert pair.type(line)["deleted"] == 2
     found = node.run("cd /srv/files/office; ls -d @eaDir old two* late *-here; stat -c %a:%G .").stdout
     assert found.split() == ["edited-here", "late", "made-here", "2770:smb-shares"]
+    old.run("touch -d yesterday /volume1/office/late", check=True)  # as when an older state is restored there
+    done = pair.type(line)
+    assert (done["newer_here"], done["deleted"], node.run("cat /srv/files/office/late").stdout) == (1, 0, "new\n")
     keeps_the_files_of_a_disk_that_is_away(pair, line, node, old)
 
 

@@ -68,7 +68,7 @@ def _lines_of(done: job.Copied) -> list[str]:
     lines += [f"Deleted, because the old server no longer has them: {done.deleted:,}"] * bool(done.deleted)
     if done.spared:
         lines += [
-            f"warning: The old server no longer has {done.spared:,} files that were copied before, which is most of them. "
+            f"warning: The old server has lost most of the files that were copied before ({done.spared:,}). "
             "They stay on the pair. If you do not need them, delete them there."
         ]
     lines += [f"Left as they are, because they are newer on the pair: {done.newer_here:,}"] * bool(done.newer_here)

@@ -46,6 +46,7 @@ SSH = "ssh -o StrictHostKeyChecking=accept-new -o ConnectTimeout=20 -o ServerAli
 MOUNT_AND_RUN = 'mount -t cifs -o "ro,$2" -- "$0" "$1" && shift 2 && exec "$@"'
 ITEM = re.compile(rb"([<>ch.][fdLDS].{9})\|([\d/:-]+)\|(.*)", re.DOTALL)
 PERCENT = re.compile(rb" *[\d,.]+ +(\d+)% ")
+NEWER = b" is newer"
 VANISHED, PARTIAL = 24, 23
 GOES_ON = (0, VANISHED, PARTIAL)
 MOST_ERRORS, PROGRESS_SECONDS = 20, 0.5
@@ -179,9 +180,11 @@ def _follow(
             if item:
                 listed.write(b"%s|%s\n" % (item[2], item[3]))
                 counts.update(found=1, copied=item[1].startswith(b">f"))
+            elif line.endswith(NEWER):
+                listed.write(b"|%s\n" % line[: -len(NEWER)])
+                counts.update(found=1, newer_here=1)
             elif progress:
                 percent = int(progress[1])
-            counts["newer_here"] += line.endswith(b" is newer") and not item
             if time.monotonic() - told_at > PROGRESS_SECONDS:
                 told_at = time.monotonic()
                 print(json.dumps({"seen": percent, "total": 100}), flush=True)

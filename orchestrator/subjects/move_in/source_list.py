@@ -1,7 +1,8 @@
 """The list of what earlier copies have found at the source. Runs on a node, in the folder that takes the copy.
 
 rsync's own --delete would also delete what clients have made on the pair. So only files of this list go when the source
-has lost them. Each copy appends a line `TIME|NAME` for each name, with rsync's escapes.
+has lost them. Each copy appends a line `TIME|NAME` for each name, with rsync's escapes. A file that was
+newer on the pair has no TIME, so it is never deleted.
 """
 
 from __future__ import annotations
