@@ -140,7 +140,7 @@ def _commands(source: str, user: str, scratch: Path, environment: dict[str, str]
         asker.chmod(0o700)
         environment.update(SSH_ASKPASS=str(asker), SSH_ASKPASS_REQUIRE="force")
         ssh = SSH
-    parts = [(*OLD_RIGHTS, _filter_option(scratch / "omitted", own.rules_to_omit()))]
+    parts: list[tuple[str, ...]] = [(*OLD_RIGHTS, _filter_option(scratch / "omitted", own.rules_to_omit()))]
     if own.topmost:
         parts.append((*FOLDERS_RIGHTS, _filter_option(scratch / "selected", own.rules_to_select())))
     return [[*RSYNC, *WITH_STREAMS, *one, f"--rsh={ssh}", "--", f"{source.rstrip('/')}/", "."] for one in parts]
