@@ -59,14 +59,14 @@ def test_users_of_a_table_have_the_announced_rights_and_a_leavers_name_is_asked_
 def test_200_users_are_added_in_one_call(pair, tmp_path):
     """With `-s` it prints how long that takes beside one user."""
     table = tmp_path / "users.csv"
-    table.write_text("user,password,groups\n" + "".join(f"u{n},word-{n},team{n % 5}\n" for n in range(200)))
+    table.write_text("user,password,groups\n" + "".join(f"u{n},the-word-{n},team{n % 5}\n" for n in range(200)))
     began = time.monotonic()
     pair.type("user add one --group sales", "secret-word")
     middle = time.monotonic()
     pair.type(f"user add --from {table} --yes")
     print(f"\n200 users take {(time.monotonic() - middle) / (middle - began):.1f} times as long as one")
     pair.serve(pair.second)
-    assert pair.can("u199", "word-199")
-    assert not pair.can("u199", "word-198")
+    assert pair.can("u199", "the-word-199")
+    assert not pair.can("u199", "the-word-198")
     assert len(pair.type("group list")["groups"][-1]["members"]) == 40
     assert pair.problems() == []
