@@ -140,10 +140,10 @@ def join_after_some_mistakes(pair, controller, standby):
     assert refusal(pair.nodes()) == "no-domain-controller"
     standby.run(controller.use_dns_script, check=True)
     assert codes(pair.nodes()) == ["not-joined"]
-    assert isinstance(pair.type_join("wrong").exception, StepFailedError)
+    assert isinstance(pair.type_join("wrong", "--yes").exception, StepFailedError)
     controller.machine.run("samba-tool computer add FILES", check=True)
     assert refusal(pair.nodes()) == "computer-account-exists"
-    joined = json.loads(pair.type_join(PASSWORD, "--reuse-account").stdout)
+    joined = json.loads(pair.type_join(PASSWORD, "--reuse-account", "--yes").stdout)
     (warning,) = joined["warnings"]
     assert (joined["workgroup"], "can open these shares: open. " in warning) == (WORKGROUP, True)
 
