@@ -43,7 +43,7 @@ class Office:
                 names = (line.partition(":")[0] for line in text.splitlines())
                 self.flags |= {name: "U" for name in names if name not in self.unstored}
             case "map_groups":
-                self.mapped.update(words[::2])
+                self.mapped.update(words[::3])
             case "unmap_group":
                 self.mapped.discard(words[0])
             case "end_sessions":
@@ -87,7 +87,7 @@ def office(tmp_path, monkeypatch):
             module, "run_on_accounts", lambda config, _, work: anyio.run(work, AccountNodes(config, None))
         )
     made.type("user add anna --group sales --password-stdin")
-    assert made.mapped
+    assert len(made.mapped) == 2
     return made
 
 
@@ -106,7 +106,7 @@ def test_the_removal_of_a_group_can_be_typed_again(office, function):
     office.applied, office.ended = before, []
     (warning,) = office.type("group remove Sales --yes")["warnings"]
     assert "orchestrate group remove sales USER" in warning
-    assert not office.mapped
+    assert office.mapped == {"S-1-22-2-60999"}
     assert office.applied == office.stored
     assert not office.type("group remove sales anna --yes")["warnings"]
     assert office.ended == ["70000"]

@@ -88,7 +88,7 @@ def test_withdrawn_rights_end_at_once_and_are_not_inherited(pair):
     assert not pair.can("bob", "a-secret", share="sales")
     pair.type("group remove sales --yes")
     assert not pair.first.run("getent group sales").stdout
-    assert not pair.second.run("net groupmap list").stdout
+    assert pair.second.run("net groupmap list").stdout == "smb-shares (S-1-22-2-60999) -> smb-shares\n"
 
 
 @pytest.mark.long

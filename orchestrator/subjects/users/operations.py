@@ -10,6 +10,7 @@ from orchestrator.config import Config
 from orchestrator.errors import ConfigError, LeaseHeldError, StepFailedError
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.shares.access import shares_naming
+from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP
 from orchestrator.subjects.users.directory import (
     Directory,
     StoredChange,
@@ -32,6 +33,8 @@ from orchestrator.subjects.users.user_table import NewUser
 from orchestrator.text.did_you_mean import did_you_mean_hint
 from states.subjects.users import changes
 from states.subjects.users.accounts import NUMBERS, Accounts, Kind, RemovedAccount
+
+UNIX_GROUPS_SID = "S-1-22-2"
 
 
 class FormerNamesError(ConfigError):
@@ -322,9 +325,14 @@ def has_own_sid(pair: Accounts, group: str) -> bool:
 
 
 async def _map_groups(nodes: AccountNodes, stored: StoredChange, groups: Iterable[str]) -> None:
-    """Give new groups a SID of the server, so that clients find them by name. Older groups keep the SID that ACLs have."""
+    """Give new groups a SID of the server, so that clients find them by name. Older groups keep the SID that ACLs have.
+
+    The shares' group is mapped to the SID that it has anyway. Samba remembers only the SIDs of mapped groups, and would
+    search for this one five times at each new file."""
     numbers = {name: stored.after.groups[name].number for name in groups if has_own_sid(stored.after, name)}
-    words = [word for name, gid in numbers.items() for word in (f"{stored.before.sid}-{gid}", name)]
+    words = [word for name, gid in numbers.items() for word in (f"{stored.before.sid}-{gid}", str(gid), name)]
+    if any(share.is_managed for share in nodes.config.share.values()):
+        words += f"{UNIX_GROUPS_SID}-{SHARES_GID}", str(SHARES_GID), SHARES_GROUP
     if words:
         call = AccountCall(("map_groups", *words), limit=MANY_ACCOUNTS_SECONDS)
         await _call_server(nodes, stored.before, "tell Samba of the group", call)

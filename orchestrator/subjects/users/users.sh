@@ -89,12 +89,16 @@ set_disabled() { as_pair pdbedit -r -c "$2" -u "$1" >/dev/null; } # USER [D]|[]
 forget_password() { as_pair pdbedit -x -u "$1"; }
 
 is_group_mapped() { as_pair net groupmap list | grep -qF "($1)"; } # SID
-map_groups() { # [SID GROUP]...
+map_groups() { # [SID GID NAME]...: a group keeps a SID that the owner has given it
 	local mapped
 	mapped=$(as_pair net groupmap list) || return
-	while [ $# -ge 2 ]; do
-		case $mapped in *"($1)"*) ;; *) as_pair net groupmap add sid="$1" unixgroup="$2" ntgroup="$2" type=domain || return ;; esac
-		shift 2
+	while [ $# -ge 3 ]; do
+		case $mapped in
+		*"($1)"* | *" -> $3" | *" -> $3
+"*) ;;
+		*) as_pair net groupmap add sid="$1" unixgroup="$2" ntgroup="$3" type=domain || return ;;
+		esac
+		shift 3
 	done
 }
 unmap_group() { ! is_group_mapped "$1" || as_pair net groupmap delete sid="$1"; } # SID
