@@ -147,10 +147,10 @@ class Desk:
         return evolve(cost, seconds=took[0])
 
     def save_documents(self) -> Result:
-        """As Word does."""
-        name = day.local_file(self.pair, 100)
+        """As Word does, and with its names, which the recycle bin does not keep."""
+        name, new, old = day.local_file(self.pair, 100), "~WRD0000.tmp", "~WRL0001.tmp"
         self.type(f"put {name} letter")
-        save = (f"put {name} new.tmp", "rename letter old.tmp", "rename new.tmp letter", "del old.tmp")
+        save = (f"put {name} {new}", f"rename letter {old}", f"rename {new} letter", f"del {old}")
         return Result(self.saves, self.type(*save * self.saves))
 
     def work_together(self) -> Result:
