@@ -1,7 +1,9 @@
 """The recycle bin on a real folder, filled as Samba fills it."""
 
 import os
+import re
 import time
+from collections import deque
 
 import pytest
 
@@ -120,22 +122,56 @@ def test_only_the_owner_who_is_short_of_room_loses_files_and_the_oldest_first(mo
     assert left_in_bin(mount) == ["files", "files/newer", "files/others"]
 
 
-def test_the_bin_gives_way_again_to_an_owner_who_fills_the_room_at_once(mount, monkeypatch):
+@pytest.fixture
+def bins(mount, monkeypatch):
     for module in (recycle, keeper):
         monkeypatch.setattr(module, "missing_bytes", lambda *_: 0)
-    monkeypatch.setattr(keeper, "missing_in_quotas", lambda _: {1234: 1})
     monkeypatch.setattr(keeper, "quotas_in_force", lambda _: {})
     monkeypatch.setattr(keeper, "mount_points", lambda: {str(mount)})
-    bins = keeper.BinKeeper(GuardSettings(VersionsSection(), {}, (VersionedMount("files", str(mount)),)))
+    return keeper.BinKeeper(GuardSettings(VersionsSection(), {}, (VersionedMount("data", str(mount)),)))
 
-    def files_after_turn(deletions):
-        bins.turn(deletions, is_clock_doubted=False)
-        bins.work.wait(10)
-        assert not bins.work.failure
+
+def turn(bins, deleted):
+    bins.turn(deque(deleted), is_clock_doubted=False)
+    bins.work.wait(10)
+    assert not bins.work.failure
+
+
+def test_a_file_that_is_deleted_again_and_again_leaves_samba_no_numbers_to_try_and_keeps_each_state(mount, bins):
+    times = [delete(mount, "files/db-journal", "0")]
+    for number in range(1, 12):
+        times.append(delete(mount, f"files/Copy #{number} of db-journal", str(number)))
+    for _ in times:
+        turn(bins, ["data/files/db-journal"])
+    assert not [path for path in left_in_bin(mount) if re.search(r"#\d\d? ", path)]
+    delete(mount, "files/Copy #1 of db-journal", "12")
+    recycle.empty_bin(str(mount), (times[2] + times[3]) / 2)
+    states = []
+    while (found := take_out(mount, "files/db-journal"))["count"]:
+        states.append(int((mount / "files/db-journal").read_text()))
+        (mount / "files/db-journal").unlink()
+        assert states[-1] == 12 or found["deleted_at"] == pytest.approx(times[states[-1]], rel=0, abs=1e-5)
+    assert states == list(range(12, 2, -1))
+
+
+def test_copies_whose_dated_names_would_be_too_long_stay(mount, bins):
+    name = "ä" * 120
+    delete(mount, f"files/Copy #1 of {name}")
+    turn(bins, [f"data/files/{name}", f"data/files/{'x' * 255}", "data/gone/a", "data", "other/a"] * 5)
+    assert left_in_bin(mount) == ["files", f"files/Copy #1 of {name}"]
+
+
+def test_the_bin_gives_way_again_to_an_owner_who_fills_the_room_at_once(mount, bins, monkeypatch):
+    monkeypatch.setattr(keeper, "missing_in_quotas", lambda _: {1234: 1})
+
+    def files_after_turn(*deleted):
+        turn(bins, deleted)
         return len(left_in_bin(mount))
 
     for name in "ab":
         delete(mount, name)
-    assert [files_after_turn(2) for _ in range(3)] == [1, 0, 0]
+    assert [files_after_turn() for _ in range(3)] == [1, 0, 0]
     delete(mount, "c")
-    assert (files_after_turn(2), files_after_turn(3)) == (1, 0), "an empty bin is searched again only after a deletion"
+    assert (files_after_turn(), files_after_turn("data/c")) == (1, 0), (
+        "an empty bin is searched again only after a deletion"
+    )

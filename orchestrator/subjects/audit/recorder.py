@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections import deque
 from collections.abc import Callable
 from pathlib import Path
 
@@ -20,11 +21,13 @@ from orchestrator.subjects.versions.settings import GuardSettings
 BATCH_SECONDS = 0.1
 SETTINGS_SECONDS = 30.0
 """So soon a change of the owner's smb.conf holds."""
+DELETIONS = FileAction.DELETED, FileAction.DELETED_AT_CLOSE
 
 
 @define
 class Recorder:
-    """`hear`: gets each batch of changes, and must not wait. `failure`: why the log cannot be written."""
+    """`hear`: gets each batch of changes, and must not wait. `failure`: why the log cannot be written. `deleted`: the
+    latest paths that clients have deleted, for the recycle bin's keeper to take out."""
 
     settings: GuardSettings
     hear: Callable[[list[FileEvent]], None]
@@ -33,7 +36,7 @@ class Recorder:
         lambda self: {one.name: one.real_path for one in self.settings.mounts}, takes_self=True
     )
     failure: str = ""
-    deletions: int = 0
+    deleted: deque[str] = Factory(lambda: deque(maxlen=10_000))
 
     def path_in_mount(self, path: str) -> str:
         """Return an absolute path as an event has it."""
@@ -50,7 +53,7 @@ class Recorder:
                     settings_at = time.monotonic()
                     self.samba = OwnersSamba.read(Path(self.settings.smb_conf))
                 events = reader.read(spool.take_lines(), time.time(), self.samba.guest)
-                self.deletions += sum(one.action in (FileAction.DELETED, FileAction.DELETED_AT_CLOSE) for one in events)
+                self.deleted.extend(one.path for one in events if one.action in DELETIONS)
                 self.hear(changes_among(events))
                 self._write(log, events, trims=is_due)
                 time.sleep(BATCH_SECONDS)  # so that a busy smbd does not wake this thread for each line

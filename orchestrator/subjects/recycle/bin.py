@@ -1,14 +1,17 @@
 """The recycle bin of one mount. Runs on a node, as root, and follows no link.
 
-Samba moves a file there, so it keeps its owner and its rights, and its ctime is the time of the deletion.
+Samba moves a file there, so it keeps its owner and its rights, and its ctime is the time of the deletion. Only
+a dated copy has that time in its name.
 """
 
 from __future__ import annotations
 
 import errno
+import itertools
 import os
 import re
 import stat
+import time
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -23,6 +26,9 @@ from orchestrator.subjects.versions.copy_back import folder_at, status_of
 FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 LATER_COPY = re.compile(r"Copy #\d+ of (.+)", re.DOTALL)
 """What Samba calls a file whose name the bin has already."""
+DATED_COPY = re.compile(r"Copy #(\d{19}) of ")
+"""Such a copy, with the nanosecond of its deletion as its number."""
+LONGEST_NAME = 255
 LOW_SHARE, ENOUGH_SHARE = 0.15, 0.2
 """Of a file system or a quota that is free. The bin gives way long before the warning that it is nearly full."""
 
@@ -66,6 +72,27 @@ def make_bin(mount: str) -> None:
                     os.fchmod(folder, 0o2770)
 
 
+def date_copies(mount: str, names: Names) -> None:
+    """Give the numbered copies of a path dated names. At each deletion, Samba tries the numbers from 1 on, so a program
+    that makes and deletes one file all day would become ever slower."""
+    with open_bin(mount) as top, ExitStack() as stack:
+        folder = None if top is None else stack.enter_context(folder_at(top, names[:-1]))
+        if folder is None or len(os.fsencode(f"Copy #{time.time_ns()} of {names[-1]}")) > LONGEST_NAME:
+            return
+        for number in itertools.count(1):
+            if (copy := status_of(folder, name := f"Copy #{number} of {names[-1]}")) is None:
+                return
+            if not stat.S_ISDIR(copy.st_mode):
+                with suppress(FileNotFoundError, FileExistsError):  # the other node may be at the same work
+                    dated = f"Copy #{copy.st_ctime_ns + number:019} of {names[-1]}"  # a coarse clock repeats its times
+                    rename_without_replacing(folder, name, folder, dated)
+
+
+def _deleted_at(name: str, found: os.stat_result) -> float:
+    dated = DATED_COPY.match(name)
+    return min(int(dated[1]) / 1e9, found.st_ctime) if dated else found.st_ctime
+
+
 def _files_in(top: int, names: Names, *, below: bool) -> Iterator[Deleted]:
     pending = [names]
     while pending:
@@ -74,7 +101,7 @@ def _files_in(top: int, names: Names, *, below: bool) -> Iterator[Deleted]:
             found = {name: status_of(folder, name) for name in listed}
         for name, one in found.items():
             if one is not None and not stat.S_ISDIR(one.st_mode):
-                yield Deleted(one.st_ctime, (*current, name), one.st_size, one.st_uid)
+                yield Deleted(_deleted_at(name, one), (*current, name), one.st_size, one.st_uid)
             elif one is not None and below:
                 pending.append((*current, name))
 

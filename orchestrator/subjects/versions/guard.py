@@ -260,7 +260,7 @@ class PoolGuard:
         else:
             self._activating.failure = ""
             self._activating.rests_until = math.inf
-        self.bins.turn(self.protection.recorder.deletions, is_clock_doubted=self._is_clock_doubted())
+        self.bins.turn(self.protection.recorder.deleted, is_clock_doubted=self._is_clock_doubted())
         self._write_report(volume)
 
     def _show_protection_the_versions(self, volume: ThinVolume | None) -> None:
