@@ -9,6 +9,7 @@ The pair first gets a cache that flushes at once, and then a cheap SSD in its pl
 from __future__ import annotations
 
 import json
+import time
 from pathlib import Path
 
 import click
@@ -23,10 +24,12 @@ from tests.lab.growing_office_support import write_key
 from tests.lab.task_pages import type_well
 from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, PLAIN_DISK, Server
 
-LAYOUT_SECONDS = 600
+LAYOUT_SECONDS = 720
 CACHES = {"with a cache": "/dev/ubdd", "with a cheap SSD": "/dev/ubde"}
 SMALL_FILES, SAVES = 200, 40
 """More than on a working day, because the login would otherwise take much of the time."""
+MOST_ROUNDS, ROUNDS_SECONDS = 3, 45
+"""The median counts, because a fast round takes only seconds, and one look of a supervisor can spoil it."""
 CACHED_SAMBA = "and a cache"
 LOADS = (
     Load("small files", "files", Desk.write_small_files, {BOTH_SERVE: 1.2, ONE_SERVES: 2.5}),
@@ -51,9 +54,12 @@ def measure(pair: Cluster, layout: str, progress: Progress) -> str:
 
     def work(name: str, server: Server) -> None:
         progress.now(name)
-        desk = Desk(pair, server, f"day{len(results)}", SMALL_FILES, SAVES)
-        day.smbclient(pair, server, [f"mkdir {desk.folder}"])
-        results[name] = [load.run(desk) for load in LOADS]
+        began, rounds = time.monotonic(), list[list[Result]]()
+        while len(rounds) < MOST_ROUNDS and time.monotonic() - began < ROUNDS_SECONDS:
+            desk = Desk(pair, server, f"day{len(results)}-{len(rounds)}", SMALL_FILES, SAVES)
+            day.smbclient(pair, server, [f"mkdir {desk.folder}"])
+            rounds.append([load.run(desk) for load in LOADS])
+        results[name] = [sorted(same, key=lambda one: one.rate)[len(same) // 2] for same in zip(*rounds, strict=True)]
 
     node = Desk(pair, ours, "").node
     plain = day.start_plain_server(pair, node)[1]
@@ -84,7 +90,7 @@ def measure(pair: Cluster, layout: str, progress: Progress) -> str:
 @click.option("--layout", "layouts", type=click.Choice(list(day.ADDRESSES)), multiple=True, default=list(day.ADDRESSES))
 def main(layouts: tuple[str, ...]) -> None:
     """Print speeds, and their ratios to one Samba with `sync always` on a rotating disk."""
-    spec = evolve(SPEC, disk=2000, disks=4, disk_kind="rotating,rotating,instant,ssd", client=False)
+    spec = evolve(SPEC, disk=3000, disks=4, disk_kind="rotating,rotating,instant,ssd", client=False)
     for layout in layouts:
         with (
             Progress(layout, LAYOUT_SECONDS) as progress,
