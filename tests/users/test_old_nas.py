@@ -76,6 +76,11 @@ def copies_twice(pair, line, node, old):
 def keeps_the_files_of_a_disk_that_is_away(pair, line, node, old):
     listing = partial(node.run, "cd /srv/files/office; find . ! -name other | sort", check=True)
     before = listing().stdout
+    old.run("mount -t tmpfs none /volume1/office/hr", check=True)
+    done = pair.type(line)
+    assert (done["deleted"], done["spared"], listing().stdout) == (0, 1, before)
+    old.run("umount /volume1/office/hr", check=True)
+    pair.type(line)
     old.run("mount -t tmpfs none /volume1/office", check=True)
     pair.type(line, code=4)
     assert "office is empty" in "".join(pair.visible[-2:])

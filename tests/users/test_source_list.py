@@ -40,23 +40,30 @@ def left():
 
 
 def test_what_the_source_has_lost_is_deleted(copy):
-    assert (copy("a", "b"), left()) == ({"deleted": 2}, ["a", "b"])
+    assert (copy("a", "b"), left()) == ({"deleted": 2, "spared": 0}, ["a", "b"])
 
 
 def test_a_file_that_was_changed_or_made_here_stays(copy):
     Path("c/d").write_text("changed")
     Path("new").touch()
-    assert (copy("a", "b"), left()) == ({"deleted": 1}, ["a", "b", "c", "c/d", "new"])
+    assert (copy("a", "b"), left()) == ({"deleted": 1, "spared": 0}, ["a", "b", "c", "c/d", "new"])
 
 
 @pytest.mark.parametrize("interruptions", [0, 3])
 def test_a_source_that_has_lost_most_files_deletes_none(copy, interruptions):
     for _ in range(interruptions):
         copy("a", is_interrupted=True)
-    assert (copy("a"), left()) == ({"spared": 3}, ["a", "b", "c", "c/d", "c/e"])
+    assert (copy("a"), left()) == ({"deleted": 0, "spared": 3}, ["a", "b", "c", "c/d", "c/e"])
 
 
 def test_a_larger_disk_in_the_same_place_never_deletes_the_files_of_the_first(copy):
     other = [f"other{number}" for number in range(9)]
-    assert [copy(*other), copy(*other)] == [{"spared": 4}, {"deleted": 0}]
+    assert [copy(*other), copy(*other)] == [{"deleted": 0, "spared": 4}, {"deleted": 0, "spared": 0}]
     assert left() == ["a", "b", "c", "c/d", "c/e", *other]
+
+
+def test_a_folder_that_has_become_empty_keeps_its_files_while_others_lose_theirs(copy):
+    staying = ("a", "b", "c/", "c/d", "c/disk/", "x", "y", "z")
+    copy(*staying, "c/e", "c/disk/f", "c/disk/g/", "c/disk/g/h")
+    assert [copy(*staying), copy(*staying)] == [{"deleted": 1, "spared": 2}, {"deleted": 0, "spared": 0}]
+    assert [one for one in left() if "/" in one] == ["c/d", "c/disk", "c/disk/f", "c/disk/g", "c/disk/g/h"]

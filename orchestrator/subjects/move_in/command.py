@@ -68,8 +68,8 @@ def _lines_of(done: job.Copied) -> list[str]:
     lines += [f"Deleted, because the old server no longer has them: {done.deleted:,}"] * bool(done.deleted)
     if done.spared:
         lines += [
-            f"warning: The old server has lost most of the files that were copied before ({done.spared:,}). "
-            "They stay on the pair. If you do not need them, delete them there."
+            f"warning: The old server has lost most of its files, or all that were in a folder ({done.spared:,}). "
+            "A disk may be missing there, so they stay on the pair. If you do not need them, delete them on the pair."
         ]
     lines += [f"Left as they are, because they are newer on the pair: {done.newer_here:,}"] * bool(done.newer_here)
     lines += [f"Files and folders that keep the rights set on the pair: {done.own_rights:,}"] * bool(done.own_rights)

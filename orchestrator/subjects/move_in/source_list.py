@@ -12,7 +12,9 @@ import os
 import re
 import stat
 import time
+from collections.abc import Iterator
 from contextlib import ExitStack, suppress
+from itertools import islice
 from pathlib import Path
 from typing import IO
 
@@ -33,13 +35,15 @@ def delete_what_is_gone(file: IO[bytes], earlier: int, listed: Path) -> dict[str
     """Delete what only the first `earlier` bytes of the list have, unless it was changed here. Then drop those bytes.
 
     If that is more than half of the files, the source is rather another disk, or is being cleared for good. The pair may
-    then have the only copy, so nothing is deleted. Returns how many files were `deleted`, or else `spared`."""
+    then have the only copy, so nothing is deleted. Nor is anything below a folder that is empty there now, as the mount
+    point of a disk that is away. Returns how many files were `deleted`, and how many `spared`."""
     fresh = listed.with_name(f"{listed.name}.new")
     file.seek(earlier)
-    present = set()
+    present, filled = set(), set[int]()
     with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as kept:  # noqa: PTH123 - Path.open takes no mode for a new file
         for line in file:
             present.add(hash(_name_of(line)))
+            filled.update(islice(_folders_above(line), 1))
             kept.write(line)
     file.seek(0)
     gone, earlier_files = set(), set()
@@ -52,13 +56,20 @@ def delete_what_is_gone(file: IO[bytes], earlier: int, listed: Path) -> dict[str
             earlier_files.add(hash(name))
         if hash(name) not in present:
             gone.add(line)
-    lost_files = len(earlier_files - present)
-    if 2 * lost_files > len(earlier_files):
-        counts = {"spared": lost_files}
+    if 2 * len(earlier_files - present) > len(earlier_files):
+        spared = gone
     else:
-        counts = {"deleted": sum(map(_delete_if_unchanged, sorted(gone, key=path_of, reverse=True)))}
+        spared = {line for line in gone if any(one in present and one not in filled for one in _folders_above(line))}
+    deleted = sum(map(_delete_if_unchanged, sorted(gone - spared, key=path_of, reverse=True)))
     fresh.replace(listed)
-    return counts
+    return {"deleted": deleted, "spared": len({_name_of(line) for line in spared if not line.endswith(b"/\n")})}
+
+
+def _folders_above(line: bytes) -> Iterator[int]:
+    """Yield the hashes of their names, the nearest first."""
+    name = _name_of(line).rstrip(b"/\n")
+    while name := name.rpartition(b"/")[0]:
+        yield hash(name + b"/\n")
 
 
 def _delete_if_unchanged(line: bytes) -> bool:
