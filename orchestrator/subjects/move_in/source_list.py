@@ -39,7 +39,8 @@ def delete_what_is_gone(file: IO[bytes], earlier: int, listed: Path) -> dict[str
     point of a disk that is away. Returns how many files were `deleted`, and how many `spared`."""
     fresh = listed.with_name(f"{listed.name}.new")
     file.seek(earlier)
-    present, filled = set(), set[int]()
+    present = set()
+    filled: set[int] = set()
     with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as kept:  # noqa: PTH123 - Path.open takes no mode for a new file
         for line in file:
             present.add(hash(_name_of(line)))
@@ -68,7 +69,8 @@ def delete_what_is_gone(file: IO[bytes], earlier: int, listed: Path) -> dict[str
 def _folders_above(line: bytes) -> Iterator[int]:
     """Yield the hashes of their names, the nearest first."""
     name = _name_of(line).rstrip(b"/\n")
-    while name := name.rpartition(b"/")[0]:
+    while b"/" in name:
+        name = name.rpartition(b"/")[0]
         yield hash(name + b"/\n")
 
 
