@@ -15,7 +15,10 @@ from tests.support.containers import started
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 SUITES = ("smb2.lock", "smb2.durable-open", "smb2.durable-v2-open")
-SINGLE = "[public]\npath = /srv/files/single\nread only = no\nforce user = root\nposix locking = no\n"
+SINGLE = (
+    "[public]\npath = /srv/files/single\nread only = no\nforce user = root\nposix locking = no\nsmb encrypt = desired\n"
+)
+"""Encrypted, as on a pair. Five of the tests then fail on a single Samba, too."""
 
 
 def outcomes(client, address):

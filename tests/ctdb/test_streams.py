@@ -22,7 +22,7 @@ from tests.support.containers import started
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 SUITES = ("smb2.streams", "vfs.fruit")
-NEW_PAIR = "".join(f"{key} = {value}\n" for key, value in NEW_PAIR_SAMBA_KEYS.items())
+NEW_PAIR = "".join(f"{key} = {value}\n" for key, value in NEW_PAIR_SAMBA_KEYS.items()) + 'admins = ["@admins"]\n'
 SHARES = (
     '[share.both]\npath = "both"\nwrite = ["*"]\n[share.home]\npath = "home"\nprivate = true\ntime_machine = "1G"\n'
 )

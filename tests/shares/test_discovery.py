@@ -60,7 +60,8 @@ def test_the_name_follows_the_address_and_a_daemon_that_fails_comes_back(tmp_pat
         client.write("/root/discovery.py", Path(discovery.__file__).read_text())
         first.run("mount --make-rshared /", check=True)  # as systemd does
         words = (word for pair in files.announcer_files(CONFIG).items() for word in pair)
-        install = f"{files.SCRIPT}\nwrite_announcer_files {shlex.join(words)} && mkdir $run_folder"
+        no_systemd = "systemctl() { :; }"
+        install = f"{files.SCRIPT}\n{no_systemd}\nreplace_unit '' {shlex.join(words)} && mkdir $run_folder"
         for node in (first, second):
             node.run("sh", stdin=install, check=True)
             node.run('"$@" >/root/log 2>&1 &', *files.announcer_command(CONFIG))
