@@ -10,7 +10,6 @@ each_caching_disk() { # FOLDER FUNCTION: calls it with the folder of each disk w
 	done
 	[ -n "$is_disk" ] || return 0
 	[ ! -e "$1/partition" ] || set -- "$(readlink -f "$1/..")" "$2"
-	case ${1##*/} in ubd*) return 0 ;; esac # User-Mode Linux announces a cache, but hands each write to its host
 	[ -r "$1/queue/write_cache" ] && read -r mode <"$1/queue/write_cache" && [ "$mode" = 'write back' ] || return 0
 	is_nvme_with_cache_off "$1" || "$2" "$1"
 }
@@ -34,6 +33,8 @@ name_disk() { printf '%s\n' "${1##*/}"; } # FOLDER
 turn_cache_off() {
 	local switch
 	! is_nvme "$1" || nvme set-feature "/dev/${1##*/}" --feature-id=6 --namespace-id=0xffffffff --value=0 >&2
+	# A disk of User-Mode Linux has no switch but this one. For any other disk, this would only keep flushes from its cache
+	case ${1##*/} in ubd*) echo 'write through' >"$1/queue/write_cache" ;; esac
 	for switch in "$1"/device/scsi_disk/*/cache_type "$1/cache_type"; do
 		[ ! -e "$switch" ] || echo 'write through' >"$switch"
 	done
