@@ -90,6 +90,16 @@ def test_counters_that_wrap_or_lack_flushes():
     assert (work.busy_seconds, work.flush_ms) == (2.0, None)
 
 
+def test_a_slow_disk_that_writes_through_is_timed_by_its_writes():
+    before, after = (
+        f"disk sda  1 2 3 4 {writes} 6 7 {ms} 0 {ms} 11 0 0 0 0 5 5\n" for writes, ms in ((0, 0), (90, 900))
+    )
+    (work,) = measure.disk_work("a", before, after)
+    assert (work.flush_ms, work.write_through_ms) == (None, 10.0)
+    measured = Load(10, 40960, 1.0, (work,), {}, None)
+    assert judge(measured, is_mounted_sync=False, shares_need_sync=False).remedy == FASTER_DISKS
+
+
 def test_the_link_is_not_blamed_while_the_other_node_takes_no_data():
     acks = "bytes_acked:90 segs_out:9 busy:9000ms\n"
     before, after = "bytes_acked:100 busy:100ms\n", "bytes_acked:9999 busy:4100ms rwnd_limited:3000ms(73.2%)\n"

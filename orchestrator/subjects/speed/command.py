@@ -51,6 +51,8 @@ class SpeedReport:
         for disk in small.disks:
             if disk.flush_ms is not None:
                 yield f"  A flush of {disk.name} on {disk.node} takes {disk.flush_ms:.1f} ms."
+            elif disk.write_through_ms is not None:
+                yield f"  A write to {disk.name} on {disk.node} takes {disk.write_through_ms:.1f} ms, without a cache."
         if (round_trip := self.found.mount.round_trip_ms) is not None:
             yield f"  A round trip to the other node takes {round_trip:.1f} ms."
         if self.cache_flush_ms:

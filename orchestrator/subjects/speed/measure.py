@@ -18,7 +18,7 @@ from states.model.size_format import format_size
 from states.model.state_enums import Layer
 from states.subjects.speed.limits import ROUND_TRIPS_PER_WRITE, DiskWork, Load, Packets
 
-BUSY_MS, FLUSHES, FLUSH_MS = 9, 15, 16
+WRITES, WRITE_MS, BUSY_MS, FLUSHES, FLUSH_MS = 4, 7, 9, 15, 16
 """Columns of a disk's `stat` (Documentation/block/stat.rst). The last two exist since Linux 5.5."""
 
 
@@ -45,7 +45,15 @@ def disk_work(node: str, before: str, after: str) -> Iterator[DiskWork]:
     for name, counters in _disk_counters(after).items():
         if name in earlier:  # the times wrap around at 32 bits
             added = {at: (now - earlier[name][at]) % (1 << 32) for at, now in enumerate(counters)}
-            yield DiskWork(node, name, added[BUSY_MS] / 1000, added.get(FLUSHES, 0), added.get(FLUSH_MS, 0) / 1000)
+            yield DiskWork(
+                node,
+                name,
+                busy_seconds=added[BUSY_MS] / 1000,
+                flushes=added.get(FLUSHES, 0),
+                flush_seconds=added.get(FLUSH_MS, 0) / 1000,
+                writes=added[WRITES],
+                write_seconds=added[WRITE_MS] / 1000,
+            )
 
 
 def _disk_counters(said: str) -> dict[str, list[int]]:

@@ -43,11 +43,18 @@ class DiskWork:
     busy_seconds: float
     flushes: int
     flush_seconds: float
+    writes: int = 0
+    write_seconds: float = 0.0
 
     @property
     def flush_ms(self) -> float | None:
         """The mean time of a flush."""
         return 1000 * self.flush_seconds / self.flushes if self.flushes else None
+
+    @property
+    def write_through_ms(self) -> float | None:
+        """The mean time of a write, if the disk got no flushes. Below GFS2, `up` turns its cache off."""
+        return 1000 * self.write_seconds / self.writes if self.writes and not self.flushes else None
 
 
 @frozen
@@ -105,7 +112,7 @@ def judge(load: Load, *, is_mounted_sync: bool, shares_need_sync: bool) -> Verdi
 def _busiest_part(load: Load) -> Verdict:
     disk = max(load.disks, key=lambda one: one.busy_seconds, default=None)
     if disk is not None and (part := disk.busy_seconds / load.seconds) >= MOSTLY:
-        remedy = FASTER_DISKS if (disk.flush_ms or 0.0) >= SLOW_FLUSH_MS else ""
+        remedy = FASTER_DISKS if (disk.flush_ms or disk.write_through_ms or 0.0) >= SLOW_FLUSH_MS else ""
         return Verdict(Limit.DISKS, f"{disk.name} on {disk.node} was busy {_of_the_time(part)}", remedy)
     for node, part in load.processors.items():
         if part >= FULLY:
