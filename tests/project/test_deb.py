@@ -1,4 +1,4 @@
-"""The scripts of the Debian package. Whether it can be installed: tests/lab/test_deb.py."""
+"""The scripts of the Debian package. Whether it can be installed: test_deb_installed.py."""
 
 from __future__ import annotations
 

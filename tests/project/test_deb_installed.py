@@ -37,6 +37,7 @@ def package() -> Path:
 
 
 @pytest.mark.long
+@pytest.mark.timeout(1200)
 @pytest.mark.parametrize("suite", SUITES)
 def test_installed_used_and_removed(package: Path, suite: str, tmp_path: Path) -> None:
     (tmp_path / "used").write_text(USED)

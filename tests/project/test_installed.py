@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import json
 import subprocess
+import sys
 from pathlib import Path
+
+import pytest
 
 LOOK = """
 import json
@@ -15,6 +18,42 @@ with fixtures.TempDir() as made:
     Lab(made.path).layout
 print(json.dumps([[str(file) for file in files(name)] for name in ("drbd-orchestrate", "fixtures")]))
 """
+
+
+@pytest.fixture(scope="module")
+def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The program as a user has it: made by pip from a git URL, in an environment of its own that also has PyPI's
+    `fixtures`."""
+    folder = tmp_path_factory.mktemp("installed")
+    (folder / "source").mkdir()
+    pip = [sys.executable, "-m", "pip", "--disable-pip-version-check"]
+    for argv in (
+        [
+            "sh",
+            "-c",
+            f"git ls-files -zco --exclude-standard | tar c --null --ignore-failed-read -T - | tar x -C {folder}/source",
+        ],
+        ["git", "init", "-q", f"{folder}/source"],
+        ["git", "-C", f"{folder}/source", "add", "-A"],
+        [
+            "git",
+            "-C",
+            f"{folder}/source",
+            "-c",
+            "user.name=test",
+            "-c",
+            "user.email=test",
+            "commit",
+            "-qm",
+            "as it is here",
+        ],
+        [*pip, "wheel", "-q", "--no-deps", "-w", f"{folder}", f"git+file://{folder}/source"],
+        [sys.executable, "-m", "venv", "--without-pip", f"{folder}/venv"],
+    ):
+        subprocess.run(argv, check=True, timeout=300, cwd=Path(__file__).parents[2])
+    install = [*pip, "--python", folder / "venv", "install", "-q", "--no-compile", *folder.glob("*.whl"), "fixtures"]
+    subprocess.run(install, check=True, timeout=300, cwd=folder)
+    return folder / "venv/bin/orchestrate"
 
 
 def test_fixtures_of_pypi_stays_whole(installed: Path, tmp_path: Path) -> None:
