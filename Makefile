@@ -72,6 +72,8 @@ ONLY ?=
 JOBS ?=
 LABS ?=
 SHOW ?=
+SINCE ?=
+DURATIONS ?=
 PROGRAM ?=
 LAYOUT ?=
 PROCESSORS ?=
@@ -122,8 +124,9 @@ check: $(INSTALLED) ## ruff and its format, mypy --strict, shellcheck, and which
 lint: $(INSTALLED) ## only ruff and mypy
 	$(LINT)
 
-lab-test: $(INSTALLED) $(TOOLS) ## only the tests on the lab's real kernels, those that take long as well (many hours); KERNEL=unstable
-	$(PYTEST) tests/lab
+lab-test: $(TOOLS) ## the tests on real kernels (hours); goes on where it was stopped; SINCE=main: those that a change can affect
+	exec $(PY) -m tests.tiers lab-test $(if $(ONLY),--only '$(ONLY)') $(if $(SINCE),--since '$(SINCE)') $(if $(LABS),--labs $(LABS)) \
+		$(if $(STATE),--state '$(STATE)') $(if $(SHOW),--show) $(if $(DURATIONS),--keep-durations) -- $(PYTEST_ARGS)
 
 lab-counts: $(INSTALLED) $(TOOLS) ## 20 times `up` killed, 20 times the cable cut; STATE=FILE makes it resumable (an hour or more)
 	$(PY) -m tests.lab.counts $(if $(STATE),--state $(STATE))

@@ -49,7 +49,7 @@ WATCHED = "[ ! -e /run/orchestrate/watching ] || flock -n /run/orchestrate/watch
 def write_ssh_config(lab: Lab, home: Path, first: str, second: str) -> None:
     """Have `ssh FIRST` and `ssh SECOND` log in to the nodes, as a user with this home folder."""
     folder, user = lab.config_path.parent, State.load(lab.layout).spec.user
-    (home / ".ssh").mkdir()
+    (home / ".ssh").mkdir(exist_ok=True)
     (home / ".ssh/config").write_text(
         f"Host {first}\n"
         "  HostName 10.99.0.11\n"
@@ -64,8 +64,9 @@ def write_ssh_config(lab: Lab, home: Path, first: str, second: str) -> None:
 
 
 @contextmanager
-def booted(folder: Path, spec: LabSpec) -> Iterator[Lab]:
-    """A lab that is up. In CI one that cannot start fails; elsewhere its scenarios are skipped, with the reason."""
+def booted(folder: Path, spec: LabSpec | None) -> Iterator[Lab]:
+    """A lab that is up: a new one, or without `spec` the one in the folder. In CI one that cannot start fails;
+    elsewhere its scenarios are skipped, with the reason."""
     made = Lab(folder)
     try:
         made.up(spec)
@@ -140,6 +141,7 @@ class Cluster:
     at: Path | None = None  # another cluster.toml than the lab's
     program: tuple[str, ...] = (sys.executable, "-m", "orchestrator")
     is_at_home: bool = False  # the folder is the user's home, with the logins that a file of `init` leaves to ssh
+    environment: dict[str, str] = field(factory=dict)  # further variables of the user's shell
 
     # -- the nodes -----------------------------------------------------------------------------------------------------
 
@@ -215,7 +217,7 @@ class Cluster:
 
     def start(self, *words: str) -> subprocess.Popen[str]:
         """Start `orchestrate WORDS` in a process group of its own."""
-        env = {**os.environ, "COLUMNS": "200"}
+        env = {**os.environ, **self.environment, "COLUMNS": "200"}
         if self.is_at_home:
             env |= {"HOME": str(self.folder), "XDG_STATE_HOME": str(self.folder)}
         argv = [*self.program, "-c", str(self.at or self.config()), *words]

@@ -1,11 +1,9 @@
-"""One lab for all scenarios. In CI a lab that cannot start fails the run; elsewhere its scenarios are skipped, with the
+"""Each file has its own lab. In CI a lab that cannot start fails the run; elsewhere its scenarios are skipped, with the
 reason."""
 
 from __future__ import annotations
 
 import os
-import subprocess
-import sys
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
@@ -13,20 +11,39 @@ import pytest
 
 from fixtures.lab import Lab, LabSpec, kernel
 from tests.lab.cluster import RUNNING_LABS, Cluster, booted, drbd_9_spec, keep_logs_of_failure
-from tests.lab.stack_cluster import SPEC, StackCluster
+from tests.lab.finished import Kind, copy_of
+from tests.lab.kinds import PLAIN_SAMBA
+from tests.lab.office import Writer
+from tests.lab.stack_cluster import StackCluster
+from tests.tiers.plugin import kind_of
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Everything in this folder needs the lab, and more time than a unit test; `nodes` have the whole file server."""
-    for item in items:
-        if Path(__file__).parent in item.path.parents:
-            item.add_marker(pytest.mark.lab)
-            if "nodes" in getattr(item, "fixturenames", ()):
-                item.add_marker(pytest.mark.full)
-            if item.get_closest_marker("timeout") is None:
-                item.add_marker(pytest.mark.timeout(600))
-            if item.get_closest_marker("packet_filter") and os.environ.get(kernel.VARIABLE) == kernel.UNSTABLE:
-                item.add_marker(pytest.mark.skip(reason="the kernel of Debian unstable has no packet filter"))
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    if "kind" in metafunc.fixturenames:
+        kinds = metafunc.definition.get_closest_marker("pair").args
+        metafunc.parametrize("kind", kinds, indirect=True, scope="module", ids=[one.name for one in kinds])
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> Generator[None]:
+    """Everything in this folder needs the lab, and more time than a unit test. The tests of one file and one kind of
+    pair share a copy, and run in the order in which they are written."""
+    has_other_kernel = os.environ.get(kernel.VARIABLE, "") not in ("", kernel.RELEASE)
+    for item in filter(_is_ours, items):
+        item.add_marker(pytest.mark.lab)
+        if item.get_closest_marker("timeout") is None:
+            item.add_marker(pytest.mark.timeout(600))
+        if item.get_closest_marker("release_kernel") and has_other_kernel:
+            item.add_marker(pytest.mark.skip(reason="it needs the kernel of the nodes' release"))
+    yield
+    places = [at for at, item in enumerate(items) if _is_ours(item) and kind_of(item)]
+    ordered = sorted((items[at] for at in places), key=lambda item: (item.path, kind_of(item), item.location[1]))
+    for at, item in zip(places, ordered, strict=True):
+        items[at] = item
+
+
+def _is_ours(item: pytest.Item) -> bool:
+    return Path(__file__).parent in item.path.parents
 
 
 @pytest.hookimpl(wrapper=True)
@@ -38,7 +55,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     return report
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """Two booted nodes with a small data disk each: every scenario copies it, and some read it several times."""
     with booted(tmp_path_factory.mktemp("lab") / "lab", LabSpec(nodes=2, disk=48)) as made:
@@ -67,20 +84,39 @@ def pair(cluster: Cluster) -> Cluster:
     return cluster
 
 
-@pytest.fixture(scope="session")
-def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StackCluster]:
-    """Two nodes of the whole file server, blank at first: one lab for all its scenarios, for a boot and a first `up`
-    take a minute."""
-    folder = tmp_path_factory.mktemp("stack")
-    with booted(folder / "lab", SPEC) as lab:
-        yield StackCluster(lab, folder)
+@pytest.fixture(scope="module")
+def kind(request: pytest.FixtureRequest) -> Kind:
+    """Each one of the test's mark `pair`."""
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def finished(kind: Kind, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """A copy of that pair, which the tests of a file share."""
+    with copy_of(kind, tmp_path_factory.mktemp(kind.name)) as made:
+        yield made
 
 
 @pytest.fixture
-def blank(nodes: StackCluster) -> StackCluster:
-    """Nothing was ever done to them."""
-    nodes.renew()
-    return nodes
+def own_copy(kind: Kind, tmp_path: Path) -> Iterator[Cluster]:
+    """A copy of that pair for one test."""
+    with copy_of(kind, tmp_path) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def writer(finished: Cluster) -> Writer:
+    """The client writes to the share from the first test on that asks for that."""
+    made = Writer(finished, "/mnt")
+    made.start()
+    return made
+
+
+@pytest.fixture(scope="module")
+def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StackCluster]:
+    """Two nodes with GFS2 and plain Samba, as the test before has left them."""
+    with copy_of(PLAIN_SAMBA, tmp_path_factory.mktemp("stack")) as made:
+        yield made
 
 
 @pytest.fixture
@@ -101,43 +137,5 @@ def stopped(nodes: StackCluster) -> StackCluster:
     """It was up, and is down on both."""
     nodes.changes = {}
     nodes.power_on()
-    if not nodes.used:
-        nodes.up("-q")
     assert nodes.run("down").code == 0
     return nodes
-
-
-@pytest.fixture(scope="session")
-def installed(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The program as a user has it: made by pip from a git URL, in an environment of its own that also has PyPI's
-    `fixtures`."""
-    folder = tmp_path_factory.mktemp("installed")
-    (folder / "source").mkdir()
-    pip = [sys.executable, "-m", "pip", "--disable-pip-version-check"]
-    for argv in (
-        [
-            "sh",
-            "-c",
-            f"git ls-files -zco --exclude-standard | tar c --null --ignore-failed-read -T - | tar x -C {folder}/source",
-        ],
-        ["git", "init", "-q", f"{folder}/source"],
-        ["git", "-C", f"{folder}/source", "add", "-A"],
-        [
-            "git",
-            "-C",
-            f"{folder}/source",
-            "-c",
-            "user.name=test",
-            "-c",
-            "user.email=test",
-            "commit",
-            "-qm",
-            "as it is here",
-        ],
-        [*pip, "wheel", "-q", "--no-deps", "-w", f"{folder}", f"git+file://{folder}/source"],
-        [sys.executable, "-m", "venv", "--without-pip", f"{folder}/venv"],
-    ):
-        subprocess.run(argv, check=True, timeout=300, cwd=Path(__file__).parents[2])
-    install = [*pip, "--python", folder / "venv", "install", "-q", "--no-compile", *folder.glob("*.whl"), "fixtures"]
-    subprocess.run(install, check=True, timeout=300, cwd=folder)
-    return folder / "venv/bin/orchestrate"

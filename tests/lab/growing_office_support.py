@@ -1,30 +1,12 @@
-"""A pair as `init` makes it, with spare disks and a client that writes."""
+"""What the owner and the users of a pair with spare disks do."""
 
 from __future__ import annotations
 
 import re
 import subprocess
-from contextlib import contextmanager
 
-from fixtures.lab import LabSpec
-from fixtures.lab.layout import CLIENT
 from tests.lab import working_day_support as day
-from tests.lab.cluster import N1, N2, booted
-from tests.lab.office import Writer
-
-SPEC = LabSpec(flavour="full", memory=1200, disk=1024, disks=3, client=True)
-
-
-@contextmanager
-def office(folder, layout):
-    with booted(folder / "lab", SPEC) as lab:
-        pair = day.describe_pair(lab, folder, layout)
-        day.start_pair(pair)
-        login = f"user={day.USER},password={day.PASSWORD},hard"
-        lab.run(CLIENT, f"mount -t cifs -o {login} //{day.ADDRESSES[layout][-1]}/files /mnt", check=True)
-        writer = Writer(pair, "/mnt")
-        writer.start()
-        yield pair, writer
+from tests.lab.cluster import N1, N2
 
 
 def typed(pair, line):

@@ -30,7 +30,7 @@ for number in itertools.count():
 """
 READER = """
 import json, pathlib, sys
-paths = pathlib.Path("/srv/files").rglob(f"{pathlib.Path(sys.argv[1]).name}-*")
+paths = pathlib.Path("/srv").rglob(f"{pathlib.Path(sys.argv[1]).name}-*")
 print(json.dumps({path.name: path.read_text() for path in paths if ".orchestrate" not in path.parts}))
 """
 

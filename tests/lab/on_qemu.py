@@ -22,7 +22,7 @@ from fixtures.lab import Lab, LabSpec
 from fixtures.lab.layout import BLANK_OFFICE, CLIENT, GFS2_PACKAGES
 from fixtures.lab.system import wait_until
 from tests.lab import working_day_support as day
-from tests.lab.cluster import N1, N2, Cluster
+from tests.lab.cluster import N1, N2, Cluster, write_ssh_config
 from tests.lab.growing_office_support import blank_disk, write_key
 from tests.lab.office import Writer, keep_logs, until
 from tests.lab.tutorial_support import (
@@ -32,7 +32,7 @@ from tests.lab.tutorial_support import (
     LINK_MBIT,
     ONE_SERVES,
     held_addresses,
-    prepare_blank_office,
+    prepare_blank_servers,
     steps,
     type_as_user,
     type_step,
@@ -55,7 +55,9 @@ thin_check --metadata-snap /dev/mapper/${pool%-tpool}_tmeta
 def describe_the_pair(pair, page):
     """Linux names the disks in the order in which they answer, so the page's /dev/sdb may be /dev/sda."""
     if not (pair.folder / ".ssh").exists():
-        prepare_blank_office(pair)
+        write_ssh_config(pair.lab, pair.folder, "10.99.0.11", "10.99.0.12")
+        pair.lab.limit(LINK_MBIT)
+        prepare_blank_servers(pair)
     step = steps(page)[0]
     for node in (N1, N2):
         script = f"realpath {DISK}; uname -r; nproc; findmnt -n -o SOURCE /"

@@ -4,35 +4,15 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 
-from fixtures.clients.crowd import PASSWORD, SHARE, USER
-from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT
-from fixtures.lab.notes import ADDRESS
-from tests.lab.cluster import N1, N2, booted
-from tests.lab.office import Writer, keep_logs, until
+from tests.lab.office import Writer, until
 
 WAIT = ": >/run/waiting; until [ -e /run/go-on ]; do sleep 0.2; done"
 FAILED = (3, 4, 5, 6)
 
 
-@contextmanager
-def pair_on_own_volumes(kind, folder, script):
-    """`script` makes /dev/pair/r0 on each node, before the first `up`."""
-    with booted(folder / "lab", LabSpec(memory=700, disk=1024, flavour="full", client=True)) as lab:
-        for node in (N1, N2):
-            lab.run(node, script, check=True)
-        pair = kind(lab, folder)
-        try:
-            pair.make(disk="/dev/pair/r0")
-            until(lambda: pair.whole() and pair.ready(), "the pair is ready")
-            yield pair
-        finally:
-            keep_logs(pair)
-
-
 def start_writer(pair):
-    """It also writes the file `large`."""
-    pair.lab.run(CLIENT, f"mount -t cifs -o user={USER},password={PASSWORD},hard //{ADDRESS}/{SHARE} /mnt", check=True)
+    """The client has the share at /mnt. It also writes the file `large`."""
     pair.lab.run(CLIENT, "dd if=/dev/urandom of=/mnt/large bs=1M count=50 conv=fsync", check=True)
     writer = Writer(pair, "/mnt")
     writer.start()
@@ -65,4 +45,4 @@ def held_command(pair, words, node, program, script, codes=FAILED):
 def switch_on_and_wait(pair, node):
     """As the messages advise."""
     pair.lab.power_on(node)
-    until(lambda: pair.run("up", timeout=900).code == 0 and pair.whole(), "`up` succeeds")
+    until(lambda: pair.run("up", timeout=900).code == 0 and "UpToDate/UpToDate" in pair.proc(node), "`up` succeeds")

@@ -17,6 +17,7 @@ from tests.lab.working_day_support import type_and_succeed
 
 PROGRAM = Path(office_files.__file__).read_text()
 DOCUMENTS = "/srv/files/files/documents"
+OF_A_FULL_POOL = {"versions-short", "marked-version-at-risk"}
 HOLD = """
 import fcntl, signal, sys
 file = open(sys.argv[1], "r+")
@@ -28,6 +29,10 @@ signal.pause()
 def office_work(pair, machine, *words):
     """What a function of `office_files` prints."""
     return pair.lab.run(machine, shlex.join(("python3", "-", *words)), stdin=PROGRAM, check=True, timeout=1500).stdout
+
+
+def fill_to(pair, percent):
+    office_work(pair, serving(pair), "fill", "/srv/files/files/scans", str(percent))
 
 
 def add_bob(pair):

@@ -36,8 +36,8 @@ def toml_of(page: str) -> list[str]:
 
 def _script_and_environment(cluster: Cluster, line: str) -> tuple[str, dict[str, str]]:
     script = f'orchestrate() {{ {shlex.join(cluster.program)} "$@"; }}\n{line}'
-    env = {**os.environ, "HOME": str(cluster.folder), "XDG_STATE_HOME": str(cluster.folder), "COLUMNS": "200"}
-    return script, env
+    at_home = {"HOME": str(cluster.folder), "XDG_STATE_HOME": str(cluster.folder), "COLUMNS": "200"}
+    return script, {**os.environ, **cluster.environment, **at_home}
 
 
 def type_at_terminal(cluster: Cluster, line: str, answers: dict[str, str], silence: float = 600) -> Said:

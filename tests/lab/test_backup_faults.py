@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from fixtures.clients.crowd import SHARE
-from fixtures.lab import LabSpec
 from fixtures.lab.containers import containers
 from fixtures.torture.versioned_server import (
     BACKUP,
@@ -13,17 +11,16 @@ from fixtures.torture.versioned_server import (
     START_REPOSITORY,
     STOP_REPOSITORY,
     SUSPENDED,
-    VERSIONS,
 )
 from tests.backup.office_support import DAMAGE_REPOSITORY, SERVE
-from tests.bench.shares_pairs import DescribedGfs2, DescribedPair
-from tests.lab.cluster import N1, N2, booted
-from tests.lab.office import keep_logs, until
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import in_both_layouts, where_both_serve
+from tests.lab.office import until
 from tests.lab.power_cut_support import WAIT, held_command, start_writer, switch_on_and_wait
 from tests.lab.service_events import other
 from tests.lab.versions_support import run_well
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [where_both_serve, pytest.mark.long, pytest.mark.timeout(3600)]
 
 LEFT = (
     f"lvs --noheadings -o lv_name 2>/dev/null | grep _backup; grep /run/orchestrate/backup/ /proc/mounts; {SUSPENDED}"
@@ -33,35 +30,30 @@ BEFORE_THE_SETTINGS = "restic", f'case "$*" in *--tag=pair=*) {WAIT} ;; esac; ex
 """The files are stored then, but the backup does not count yet."""
 
 
-@pytest.fixture(params=[DescribedPair, DescribedGfs2])
-def office(request, tmp_path):
-    spec = LabSpec(memory=700, disk=1024, flavour="full", client=True)
-    with booted(tmp_path / "lab", spec) as lab, containers(tmp_path, ["vault"], network=lab.network) as (vault,):
+@pytest.fixture(scope="module")
+def office(finished):
+    with containers(finished.folder, ["vault"], network=finished.lab.network) as (vault,):
         vault.run(START_REPOSITORY, check=True)
-        pair, table = request.param(lab, tmp_path), BACKUP.format(repository=f"rest:http://{vault.address}:8000/nas")
-        try:
-            pair.make(
-                "/dev/pair/r0", f"{VERSIONS}every_hours = 0\n{table}at = []\ntrial_days = 0\ntrial_percent = 100\n"
-            )
-            until(lambda: pair.whole() and pair.ready(), "the pair is ready")
-            yield pair, vault
-        finally:
-            keep_logs(pair)
+        table = BACKUP.format(repository=f"rest:http://{vault.address}:8000/nas")
+        finished.edit(', "backup"]', "]")
+        finished.apply(f"{table}at = []\ntrial_days = 0\ntrial_percent = 100\n")
+        yield finished, vault
 
 
 def count_backups(pair):
     return len(pair.run("backups", "list", "--json").json()["backups"])
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def writer(office):
     return start_writer(office[0])
 
 
+@in_both_layouts
 def test_clients_go_on_and_only_whole_backups_count(office, writer):
     pair, vault = office
     for (program, script), is_own_node in ((WHILE_FROZEN, True), (WHILE_FROZEN, False), (BEFORE_THE_SETTINGS, True)):
-        with_snapshot = N2 if isinstance(pair, DescribedGfs2) else other(pair.serving())
+        with_snapshot = N2 if pair.both_serve else other(pair.serving())
         lost = with_snapshot if is_own_node else other(with_snapshot)
         with held_command(pair, ("backups", "now"), with_snapshot, program, script):
             pair.lab.power_off(lost)
@@ -72,7 +64,7 @@ def test_clients_go_on_and_only_whole_backups_count(office, writer):
     last = list(writer.confirmed())[-1]
     run_well(pair, "backups", "now", "--trial")
     assert count_backups(pair) == 1
-    assert vault.run(READ_FROM_BACKUP, f"/{SHARE}/{last}").stdout == last
+    assert vault.run(READ_FROM_BACKUP, f"/files/{last}").stdout == last
     until(lambda: not any(pair.both(LEFT).values()), "no snapshot is left, and nothing is suspended")
     writer.assert_nothing_is_lost(pair.serving())
     assert [pair.lab.is_on(node) for node in (N1, N2)] == [True, True]

@@ -5,14 +5,13 @@ from __future__ import annotations
 
 import pytest
 
-from fixtures.lab import LabSpec
 from fixtures.torture.decay import all_decays
-from tests.lab.cluster import N1, N2, Cluster, booted
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import CTDB, on_pair
 from tests.lab.smb_client import writing_to
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [on_pair(CTDB), pytest.mark.long, pytest.mark.timeout(1800)]
 
-SPEC = LabSpec(nodes=2, disk=256, flavour="full", ctdb=True)
 A, B, SHARE = "10.99.0.50", "10.99.0.51", "share0"
 OFFERED = '[share.team]\npath = "team"\nguests = "write"\n\n[export.work]\npath = "work"\nwrite = ["10.99.0.0/24"]\n'
 ON_NODES = {"[ssh]": f"{OFFERED}\n[supervise]\nwithout = ['alerts', 'backup']\non_nodes = true\n\n[ssh]"}
@@ -21,12 +20,10 @@ MODULE = "$(modinfo -n gfs2)"
 
 
 @pytest.fixture(scope="module")
-def pair(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("both")
-    with booted(folder / "lab", SPEC) as lab:
-        made = Cluster(lab, folder, dict(ON_NODES))
-        made.up(timeout=900)
-        yield made
+def pair(finished):
+    finished.changes = dict(ON_NODES)
+    finished.up("--apply-config", timeout=900)
+    return finished
 
 
 def typed(pair, *words):

@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import json
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -13,7 +12,7 @@ from fixtures.clients.rights import LOOK_UP_SIDS
 from fixtures.lab import LabSpec
 from tests.lab.cluster import N1, N2, Cluster, booted
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 SPEC = LabSpec(nodes=2, disk=128, flavour="full", ctdb=True, client=True)
 ADDRESSES, MOUNT, DISK = ("10.99.0.50", "10.99.0.51"), "/srv/share0", "/dev/mapper/data"
@@ -39,7 +38,6 @@ case "$*" in *--worker-index*) sleep 11 ;; esac # a samba-dcerpcd that was start
 exec /run/workers/rpcd_lsad "$@"
 END
 chmod +x /run/workers/slow && mount --bind /run/workers/slow {LOOKUP_WORKER}"""
-PROCESSES_A_MINUTE, MINUTES_AT_REST = 120, 10
 
 
 @pytest.fixture(scope="module")
@@ -238,17 +236,6 @@ def test_the_node_whose_disk_stands_still_is_named(pair, stalled):
         pair.sh(stalled, "dmsetup resume data")
     assert f"the disk of {stalled} stands still" in json.dumps(said["alarms"])
     assert said["advice"]["task"]["node"] == stalled
-
-
-def test_a_node_at_rest_starts_few_processes(pair):
-    """The first 90 s let the trials end that the other tests have caused."""
-    count = "sed -n 's/^processes //p' /proc/stat"
-    script = f"sleep 90; before=$({count}); sleep {60 * MINUTES_AT_REST}; echo $(($({count}) - before))"
-    with ThreadPoolExecutor() as pool:
-        counts = pool.map(lambda node: pair.sh(node, script, timeout=120 * MINUTES_AT_REST), (N1, N2))
-    a_minute = [int(one) / MINUTES_AT_REST for one in counts]
-    print(a_minute)
-    assert max(a_minute) <= PROCESSES_A_MINUTE
 
 
 def test_nfs_clients_get_the_other_node_if_their_server_does_not_start(pair):

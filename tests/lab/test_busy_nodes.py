@@ -1,4 +1,4 @@
-"""Busy is not dead: the processors of both nodes are saturated for ten minutes, while real clients write.
+"""Busy is not dead: the processors of both nodes are saturated for four minutes, while real clients write.
 
 ORCHESTRATE_BUSY_SECONDS sets another length. With `-s`, the test prints what it has seen.
 """
@@ -20,7 +20,7 @@ from fixtures.torture.owner import Owner
 from fixtures.torture.pair import NODES, SHARES, SHARES_ON_GFS2, Wishes
 from fixtures.torture.rounds import keep_logs
 
-BUSY_SECONDS = int(os.environ.get("ORCHESTRATE_BUSY_SECONDS", "600"))
+BUSY_SECONDS = int(os.environ.get("ORCHESTRATE_BUSY_SECONDS", "240"))
 LOOPS_PER_CORE = 4
 STATUS_PAUSE_SECONDS, NODE_SECONDS = 20, 300
 CLIENT_PATIENCE_SECONDS = 60

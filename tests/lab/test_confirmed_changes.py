@@ -169,6 +169,7 @@ for one in $(seq 10); do seq 3000 | cmp -s - copy$one || echo copy$one; done
 """
 
 
+@pytest.mark.long_run
 def test_the_same_holds_on_disks_that_lose_their_cache(tmp_path):
     """A loop device is a cache that cannot be turned off. So contents on GFS2 are tried on disks of their own: one with
     its cache off, as `up` leaves it, and one as the control."""

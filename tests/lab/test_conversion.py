@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from fixtures.clients.crowd import SHARE
+from fixtures.clients.crowd import PASSWORD, SHARE, USER
+from fixtures.lab import LabSpec
+from fixtures.lab.layout import CLIENT
+from fixtures.lab.notes import ADDRESS
 from tests.bench.shares_pairs import MOUNT, DescribedGfs2, DescribedPair
-from tests.lab.cluster import DISK, N1, N2
-from tests.lab.power_cut_support import WAIT, held_command, pair_on_own_volumes, start_writer, switch_on_and_wait
+from tests.lab.cluster import DISK, N1, N2, booted
+from tests.lab.office import until
+from tests.lab.power_cut_support import WAIT, held_command, start_writer, switch_on_and_wait
 from tests.lab.service_events import other
 from tests.lab.versions_support import alarms, take
 
@@ -32,7 +36,13 @@ exec /usr/sbin/lvconvert --config 'global/thin_restore_executable="/run/thin_res
 
 @pytest.fixture(params=[DescribedPair, DescribedGfs2])
 def pair(request, tmp_path):
-    with pair_on_own_volumes(request.param, tmp_path, THICK_VOLUME) as made:
+    with booted(tmp_path / "lab", LabSpec(memory=700, disk=1024, flavour="full", client=True)) as lab:
+        for node in (N1, N2):
+            lab.run(node, THICK_VOLUME, check=True)
+        made = request.param(lab, tmp_path)
+        made.make(disk="/dev/pair/r0")
+        until(lambda: made.whole() and made.ready(), "the pair is ready")
+        lab.run(CLIENT, f"mount -t cifs -o user={USER},password={PASSWORD},hard //{ADDRESS}/{SHARE} /mnt", check=True)
         yield made
 
 

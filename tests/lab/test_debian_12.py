@@ -6,19 +6,41 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 
 from fixtures.lab import Lab, LabSpec
-from tests.lab import recover_support, up_support
-from tests.lab.cluster import Cluster, booted
+from tests.lab import kinds, recover_support, up_support
+from tests.lab.cluster import N1, N2, Cluster, booted
+from tests.lab.office import Writer, until
+from tests.lab.versions_support import assert_user_gets_both_back, overwrite_and_delete_after_a_version
 
-pytestmark = recover_support.pytestmark
+pytestmark = pytest.mark.timeout(2400)
+SUITE = "bookworm"
+
+
+# It comes first, because the lab of the other tests stays up until the end of the file.
+@pytest.mark.parametrize("like", [kinds.BOTH_SERVE, kinds.ONE_SERVES], ids=lambda kind: kind.name)
+def test_a_file_server_keeps_files_and_versions_through_a_power_cut(tmp_path, like):
+    with booted(tmp_path / "lab", evolve(like.spec, suite=SUITE)) as lab:
+        assert 'VERSION_ID="12"' in lab.run(N1, "cat /etc/os-release", check=True).stdout
+        pair = like.pair(lab, tmp_path)
+        like.set_up(pair)
+        like.start(pair)
+        writer = Writer(pair, "/mnt")
+        writer.start()
+        version = overwrite_and_delete_after_a_version(pair)
+        until(pair.is_at_rest, "`status` advises nothing")
+        lost, left = (N1, N2) if pair.serving() == N1 else (N2, N1)
+        lab.power_off(lost)
+        print(f"power cut: the client waited for {writer.longest_pause():.1f} s")
+        writer.assert_nothing_is_lost(left)
+        assert_user_gets_both_back(pair, left, version)
 
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """As the other scenarios' lab, with the older release."""
-    with booted(tmp_path_factory.mktemp("debian-12") / "lab", LabSpec(nodes=2, disk=48, suite="bookworm")) as made:
-        assert 'VERSION_ID="12"' in made.run(made.names()[0], "cat /etc/os-release", check=True).stdout
+    with booted(tmp_path_factory.mktemp("debian-12") / "lab", LabSpec(nodes=2, disk=48, suite=SUITE)) as made:
         yield made
 
 
@@ -30,6 +52,4 @@ def test_blank_disks_to_two_primaries(cluster):
 
 
 def test_a_split_brain_is_recovered(torn: Cluster, tmp_path: Path) -> None:
-    """On every run; the same on the default release is marked long, where a pair that was made by hand is recovered on
-    every run."""
     recover_support.check_recovery(torn, tmp_path)

@@ -1,4 +1,4 @@
-"""What `init` sets up for Windows and macOS, on blank servers with systemd: the pair's name follows its address."""
+"""What `init` sets up for Windows and macOS, in the office: the pair's name follows its address."""
 
 from __future__ import annotations
 
@@ -11,9 +11,10 @@ from fixtures.clients import discovery
 from fixtures.lab.layout import CLIENT
 from orchestrator.subjects.discovery.files import UNIT
 from tests.lab.cluster import N1, N2
+from tests.lab.kinds import in_both_offices
 from tests.lab.office import until
 from tests.lab.task_pages import type_here, type_well
-from tests.lab.tutorial_support import BOTH_SERVE, ONE_SERVES, blank_office, held_addresses, steps, type_step
+from tests.lab.tutorial_support import held_addresses
 
 pytestmark = pytest.mark.timeout(2400)
 
@@ -43,46 +44,46 @@ def findings(pair):
     return [code for code in OUR_CODES if f'"{code}' in said.out]
 
 
-@pytest.mark.parametrize(("page", "addresses"), [(ONE_SERVES, [FIRST]), (BOTH_SERVE, [FIRST, "10.99.0.51"])])
-def test_a_new_pair_is_found_by_its_name_and_keeps_its_rights_through_a_move(tmp_path, page, addresses):
-    with blank_office(tmp_path, "64M" if page == ONE_SERVES else "256M") as pair:
-        type_step(pair, "".join(steps(page)[:4]), patiently=False)
-        seen = until_listed(pair)
-        assert [name for _, name in seen["computers"]] == ["LINUX-NAS/Workgroup:WORKGROUP"]
-        assert seen["addresses"] == addresses
-        # smbcacls has to fail, and its words are judged. To look up a name, a busy node takes longer than it waits.
-        lock_out = f"smbcacls {AS_ANNA} / --numeric --set ACL:{ANNAS_SID}:ALLOWED/0/FULL 2>&1 || true"
-        assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
-        put = f"smbclient {AS_ANNA} -c 'put /root/stream hello:large'"
-        pair.sh(N1, f"head -c 30000 /dev/urandom >/root/stream && {put}")
+@in_both_offices
+def test_a_new_pair_is_found_by_its_name_and_keeps_its_rights_through_a_move(own_copy):
+    pair, addresses = own_copy, list(own_copy.anna.addresses)
+    pair.lab.run(CLIENT, "cp /etc/os-release /mnt/hello", check=True)
+    seen = until_listed(pair)
+    assert [name for _, name in seen["computers"]] == ["LINUX-NAS/Workgroup:WORKGROUP"]
+    assert seen["addresses"] == addresses
+    # smbcacls has to fail, and its words are judged. To look up a name, a busy node takes longer than it waits.
+    lock_out = f"smbcacls {AS_ANNA} / --numeric --set ACL:{ANNAS_SID}:ALLOWED/0/FULL 2>&1 || true"
+    assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
+    put = f"smbclient {AS_ANNA} -c 'put /root/stream hello:large'"
+    pair.sh(N1, f"head -c 30000 /dev/urandom >/root/stream && {put}")
 
-        print(type_well(pair, "orchestrate up").out)
-        old = holder(pair)
-        print(type_well(pair, "orchestrate move " + ("files" if page == ONE_SERVES else f"--from {old}")).out)
-        assert holder(pair) != old
-        assert until_listed(pair) == seen
-        assert not pair.sh(old, "pgrep -x 'avahi-daemon|wsdd2' || true")  # pgrep fails if it finds none
-        assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
-        pair.sh(N1, f"smbclient {AS_ANNA} -c 'get hello:large /root/back' && cmp /root/stream /root/back")
-        assert findings(pair) == []
+    print(type_well(pair, "orchestrate up").out)
+    old = holder(pair)
+    print(type_well(pair, "orchestrate move " + (f"--from {old}" if pair.both_serve else "files")).out)
+    assert holder(pair) != old
+    assert until_listed(pair) == seen
+    assert not pair.sh(old, "pgrep -x 'avahi-daemon|wsdd2' || true")  # pgrep fails if it finds none
+    assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
+    pair.sh(N1, f"smbclient {AS_ANNA} -c 'get hello:large /root/back' && cmp /root/stream /root/back")
+    assert findings(pair) == []
 
-        pair.sh(old, f"mv /usr/sbin/wsdd2 /root && systemctl stop {UNIT}")
-        pair.sh(holder(pair), "chmod 2777 /srv/files/files")
-        type_well(pair, "orchestrate move " + ("files" if page == ONE_SERVES else "--back"))
-        assert findings(pair) == ["share-top", "not-announced"]
-        pair.sh(old, "mv /root/wsdd2 /usr/sbin")
-        said = type_well(pair, "orchestrate up")
-        assert "could reach its files" in said.err
-        assert until_listed(pair) == seen
-        assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
-        # is-enabled fails for a masked unit, and its words are judged
-        assert pair.sh(N2, f"systemctl is-enabled {UNIT} wsdd2 avahi-daemon || true").split() == [
-            "enabled",
-            *["masked"] * 2,
-        ]
+    pair.sh(old, f"mv /usr/sbin/wsdd2 /root && systemctl stop {UNIT}")
+    pair.sh(holder(pair), "chmod 2777 /srv/files/files")
+    type_well(pair, "orchestrate move " + ("--back" if pair.both_serve else "files"))
+    assert findings(pair) == ["share-top", "not-announced"]
+    pair.sh(old, "mv /root/wsdd2 /usr/sbin")
+    said = type_well(pair, "orchestrate up")
+    assert "could reach its files" in said.err
+    assert until_listed(pair) == seen
+    assert "ACCESS_DENIED" in pair.sh(N1, lock_out)
+    # is-enabled fails for a masked unit, and its words are judged
+    assert pair.sh(N2, f"systemctl is-enabled {UNIT} wsdd2 avahi-daemon || true").split() == [
+        "enabled",
+        *["masked"] * 2,
+    ]
 
-        pair.at.write_text(pair.at.read_text().replace("announce = true", "announce = false"))
-        type_well(pair, "orchestrate up --apply-config")
-        assert ask(pair) == {"computers": [], "addresses": []}
-        # is-enabled also fails for a disabled unit
-        assert pair.sh(N2, "systemctl is-enabled wsdd2 avahi-daemon || true").split() == ["disabled"] * 2
+    pair.at.write_text(pair.at.read_text().replace("announce = true", "announce = false"))
+    type_well(pair, "orchestrate up --apply-config")
+    assert ask(pair) == {"computers": [], "addresses": []}
+    # is-enabled also fails for a disabled unit
+    assert pair.sh(N2, "systemctl is-enabled wsdd2 avahi-daemon || true").split() == ["disabled"] * 2

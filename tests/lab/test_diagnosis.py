@@ -51,7 +51,7 @@ def apart(cluster: Cluster, word: str = "cs:WFConnection") -> bool:
 
 
 @pytest.mark.long
-@pytest.mark.packet_filter
+@pytest.mark.release_kernel
 def test_what_keeps_two_good_sides_apart(pair: Cluster) -> None:
     assert found(pair)["kind"] == "healthy"
     assert found(pair)["type_next"] is None

@@ -9,8 +9,9 @@ from attrs import evolve
 from fixtures.lab import LabSpec
 from fixtures.lab.notes import WHERE, install
 from tests.lab.cluster import DISK, N1, N2, Cluster, booted
+from tests.lab.kinds import PLAIN_SAMBA, on_pair
 from tests.lab.service_pair import ServicePair
-from tests.lab.stack_cluster import MOUNT, SPEC, UNHURRIED, StackCluster
+from tests.lab.stack_cluster import MOUNT, SPEC
 from tests.lab.typed_advice import type_advice
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
@@ -59,17 +60,17 @@ def assert_disks_are_equal(pair: Cluster, disk: str = VOLUME, folder: str = WHER
 
 
 # It comes first, because the lab of `serving` stays up until the end of the file.
-def test_where_both_serve_a_disk_without_its_head_is_copied_anew(tmp_path):
-    with booted(tmp_path / "lab", SPEC) as lab:
-        pair = StackCluster(lab, tmp_path, dict(UNHURRIED))
-        pair.up()
-        fill(pair, MOUNT)
-        before = pair.sh(N1, f"md5sum <{MOUNT}/file")
-        assert pair.run("down", "--node", N2).code == 0
-        must(pair, N2, f"blkdiscard -fz -l {SPEC.disk - 1}M {DISK}")
-        assert is_copied_anew_by_up(pair)
-        assert pair.sh(N2, f"md5sum <{MOUNT}/file") == before
-        pair.assert_both_primary()
+@on_pair(PLAIN_SAMBA)
+def test_where_both_serve_a_disk_without_its_head_is_copied_anew(own_copy):
+    pair = own_copy
+    pair.up()
+    fill(pair, MOUNT)
+    before = pair.sh(N1, f"md5sum <{MOUNT}/file")
+    assert pair.run("down", "--node", N2).code == 0
+    must(pair, N2, f"blkdiscard -fz -l {SPEC.disk - 1}M {DISK}")
+    assert is_copied_anew_by_up(pair)
+    assert pair.sh(N2, f"md5sum <{MOUNT}/file") == before
+    pair.assert_both_primary()
 
 
 def test_a_wiped_volume_that_gets_its_old_end_back_is_copied_anew(serving):

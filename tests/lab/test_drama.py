@@ -12,34 +12,34 @@ import pytest
 from fixtures.lab.config import _fence
 from tests.lab.cluster import N1, N2
 from tests.lab.drama_support import ONE_AGENT, UNFENCED, Files, recover
+from tests.lab.kinds import PLAIN_SAMBA, on_pair
 from tests.lab.stack_cluster import MOUNT, NAME, PATIENCE, SPEC, VG, StackCluster
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [on_pair(PLAIN_SAMBA), pytest.mark.long, pytest.mark.timeout(1800)]
 
 
 @pytest.fixture
-def files(blank: StackCluster) -> Files:
+def files(own_copy: StackCluster) -> Files:
     """Parted, and nobody can be switched off but by hand."""
-    return parted(blank)
+    return parted(own_copy)
 
 
-def parted(blank: StackCluster) -> Files:
+def parted(nodes: StackCluster) -> Files:
     """Both serve, without fencing; there are files; the cable is cut, and both have gone on writing."""
-    blank.changes = dict(UNFENCED)
-    blank.resource('verify_alg = "crc32c"')
-    blank.up("-q")
-    made = Files(blank)
+    nodes.changes = dict(UNFENCED)
+    nodes.up("-q", "--apply-config")
+    made = Files(nodes)
     made.put(N1, "same", "by_survivor", "by_victim", "by_both", "gone_here", "gone_there")
     made.of[N2], made.common = dict(made.of[N1]), dict(made.of[N1])
     made.assert_there(N2, N1)
-    part(blank)
+    part(nodes)
     made.put(N1, "by_survivor", "by_both", "new_here", "other_here", "more_here", "last_here")
     made.delete(N1, "gone_here")
     made.put(N2, "by_victim", "by_both", "new_there", "other_there")
     made.put(N2, "large_there", size=3_000_000)
     made.put(N2, "tiny_there", size=30)
     made.delete(N2, "gone_there")
-    blank.both("sync -f " + MOUNT)
+    nodes.both("sync -f " + MOUNT)
     return made
 
 
@@ -124,55 +124,53 @@ def test_recovered_while_the_cable_is_still_out(files: Files, tmp_path: Path) ->
     assert_whole(files, archives)
 
 
-def test_a_long_cut_in_which_nobody_wrote(blank: StackCluster, tmp_path: Path) -> None:
+def test_a_long_cut_in_which_nobody_wrote(own_copy: StackCluster, tmp_path: Path) -> None:
     """Each half replays the other's journal, so both have changed blocks, and no file. What differs is nothing a human
     would miss; who gives way is still a human's to say, for only blocks that did not change prove that."""
-    blank.changes = dict(UNFENCED)
-    blank.resource('verify_alg = "crc32c"')
-    blank.up("-q")
-    files = Files(blank)
+    own_copy.changes = dict(UNFENCED)
+    own_copy.up("-q", "--apply-config")
+    files = Files(own_copy)
     files.put(N1, "kept", "kept_too")
     files.of[N2] = dict(files.of[N1])
-    blank.both("sync -f " + MOUNT)
-    part(blank)
-    said = blank.run("recover-splitbrain", "r0")
+    own_copy.both("sync -f " + MOUNT)
+    part(own_copy)
+    said = own_copy.run("recover-splitbrain", "r0")
     assert (said.code, "both nodes may have changes" in said.err) == (3, True), said
-    (found,) = blank.run("recover-splitbrain", "r0", "--plan", "--json").json()
+    (found,) = own_copy.run("recover-splitbrain", "r0", "--plan", "--json").json()
     assert found["files"]["changes"] == [], found["files"]
     print(f"changed without a write: { ({side['node']: side['changed_kib'] for side in found['sides']}) } KiB")
     archives = tmp_path / "archives"
-    assert recover(blank, archives, "--victim", files.victim, "--shown", found["token"]).code == 5
-    blank.lab.heal(N2)
-    said = recover(blank, archives)
+    assert recover(own_copy, archives, "--victim", files.victim, "--shown", found["token"]).code == 5
+    own_copy.lab.heal(N2)
+    said = recover(own_copy, archives)
     assert said.code == 0, said
-    blank.assert_serving()
+    own_copy.assert_serving()
     for node in (N1, N2):
         files.assert_there(node, files.survivor)
 
 
-def test_a_blip_that_corosync_did_not_notice(blank: StackCluster, tmp_path: Path) -> None:
+def test_a_blip_that_corosync_did_not_notice(own_copy: StackCluster, tmp_path: Path) -> None:
     """Both serve, the cable is out for less than the token, and nobody writes: DRBD alone has parted. One cluster of
     locks stands on two disks, and what differs is nothing that a human would miss."""
-    blank.changes = {**UNFENCED, "token = 5000": "token = 40000"}
-    blank.resource('verify_alg = "crc32c"')
-    blank.up("-q")
-    files = Files(blank)
+    own_copy.changes = {**UNFENCED, "token = 5000": "token = 40000"}
+    own_copy.up("-q", "--apply-config")
+    files = Files(own_copy)
     files.put(N1, "kept", "kept_too")
     files.of[N2] = dict(files.of[N1])
-    blank.both("sync -f " + MOUNT)
-    blank.lab.cut(N2, "repl")
-    blank.until(lambda: all("cs:Connected" not in blank.proc(node) for node in (N1, N2)), "both notice", 38)
-    blank.lab.heal(N2)
-    blank.until(lambda: all("cs:StandAlone" in blank.proc(node) for node in (N1, N2)), "both give up", 60)
-    (found,) = blank.run("recover-splitbrain", "r0", "--plan", "--json").json()
+    own_copy.both("sync -f " + MOUNT)
+    own_copy.lab.cut(N2, "repl")
+    own_copy.until(lambda: all("cs:Connected" not in own_copy.proc(node) for node in (N1, N2)), "both notice", 38)
+    own_copy.lab.heal(N2)
+    own_copy.until(lambda: all("cs:StandAlone" in own_copy.proc(node) for node in (N1, N2)), "both give up", 60)
+    (found,) = own_copy.run("recover-splitbrain", "r0", "--plan", "--json").json()
     changed = {side["node"]: side["changed_kib"] for side in found["sides"]}
     print(f"changed without a write: {changed} KiB; harmless: {found['harmless_victim']}")
     assert found["files"]["changes"] == [], found["files"]
-    said = recover(blank, tmp_path / "archives")  # what is mounted may have more in memory, and an umount writes
+    said = recover(own_copy, tmp_path / "archives")  # what is mounted may have more in memory, and an umount writes
     assert (said.code, "both nodes may have changes" in said.err) == (3, True), said
-    said = recover(blank, tmp_path / "archives", "--victim", files.victim, "--shown", found["token"])
+    said = recover(own_copy, tmp_path / "archives", "--victim", files.victim, "--shown", found["token"])
     assert said.code == 0, said
-    blank.assert_serving()
+    own_copy.assert_serving()
     for node in (N1, N2):
         files.assert_there(node, files.survivor)
 

@@ -10,10 +10,11 @@ import pytest
 from fixtures.lab.config import _fence
 from tests.lab.cluster import N1, N2
 from tests.lab.drama_support import ONE_AGENT, UNFENCED, Files, recover
+from tests.lab.kinds import PLAIN_SAMBA, on_pair
 from tests.lab.stack_cluster import NAME, SPEC, StackCluster
 from tests.lab.survivor import until, writing
 
-pytestmark = [pytest.mark.long, pytest.mark.packet_filter, pytest.mark.timeout(1800)]
+pytestmark = [on_pair(PLAIN_SAMBA), pytest.mark.long, pytest.mark.release_kernel, pytest.mark.timeout(1800)]
 
 CHECK = """
 drbdadm up r0 && drbdadm disconnect r0 && drbdadm primary r0 &&
@@ -26,12 +27,11 @@ exit $code
 
 
 @pytest.fixture
-def unfenced(blank: StackCluster) -> StackCluster:
+def unfenced(own_copy: StackCluster) -> StackCluster:
     """Both serve."""
-    blank.changes = dict(UNFENCED)
-    blank.resource('verify_alg = "crc32c"')
-    blank.up("-q")
-    return blank
+    own_copy.changes = dict(UNFENCED)
+    own_copy.up("-q", "--apply-config")
+    return own_copy
 
 
 def close_port(nodes: StackCluster) -> None:

@@ -11,7 +11,7 @@ from tests.lab.cluster import N1, N2
 from tests.lab.service_pair import ServicePair
 from tests.lab.three_nodes import Three
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long_run, pytest.mark.long]
 
 
 @pytest.fixture

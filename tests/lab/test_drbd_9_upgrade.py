@@ -17,7 +17,7 @@ from tests.lab.service_pair import ServicePair
 from tests.lab.task_page import following
 from tests.lab.three_nodes import digest
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.long_run, pytest.mark.long, pytest.mark.timeout(1200)]
 
 NAME = 'name = "NASCluster"'
 BY_HAND = """exec 2>&1; set -e

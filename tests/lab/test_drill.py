@@ -13,7 +13,7 @@ from tests.lab.cluster import N1, N2, booted
 from tests.lab.on_nodes_support import OwnPair
 from tests.lab.service_events import other
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 HOLD = "find /etc/systemd/system -name 'orchestrate-drill*'"
 RECORD = "cat /var/lib/orchestrate/drill/last"

@@ -17,6 +17,7 @@ from orchestrator.config.load import load
 from orchestrator.subjects.exports.layers import SUBJECT, apply_exports_argv
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.lab.cluster import N1, N2, Cluster, booted
+from tests.lab.kinds import CTDB, on_pair
 from tests.service.scripts_support import SCRIPT
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
@@ -169,60 +170,64 @@ def test_a_client_that_is_back_first_does_not_get_the_lock_of_another(tmp_path):
         assert pair.sh(N1, "cat /proc/sys/fs/leases-enable").strip() == "1"
 
 
-def test_on_gfs2_the_server_follows_the_first_address(tmp_path):
-    with booted(tmp_path / "lab", LabSpec(memory=700, disk=128, flavour="full", client=True, ctdb=True)) as lab:
-        lab.config_path.write_text(lab.config_path.read_text() + EXPORT)
-        pair = Cluster(lab, tmp_path, {"token = 5000": "token = 10000"})
-        pair.up(timeout=900)
-        start_clients(pair)
-        lab.run(CLIENT, CONTEND, check=True, timeout=200)
-        first = serving_node(pair)
-        assert_locks_are_kept(pair, first, "at rest")
-
-        lab.run(first, "ctdb disable", check=True)
-        pair.until(lambda: ADDRESS in pair.sh(OTHER[first], "ip addr"), "the address has moved")
-        assert_locks_are_kept(pair, OTHER[first], "move")
-        assert serving_node(pair) == OTHER[first]
-
-        pair.up()
-        lab.run(OTHER[first], "ctdb disable", check=True)
-        pair.until(lambda: ADDRESS in pair.sh(first, "ip addr"), "the address is back")
-        assert_locks_are_kept(pair, first, "back")
-        print(pair.sh(first, "dmesg | grep lockd:"))
-        assert lab.run(first, "ls /srv/share0/.orchestrate/nfs/statd/sm", check=True).stdout, "a take-over tells it"
-
-        pair.up()
-        lost = serving_node(pair)
-        assert_locks_are_kept(pair, lost, "both nodes again")
-        lab.power_off(lost)
-        assert_locks_are_kept(pair, OTHER[lost], "power cut")
+@pytest.fixture
+def on_gfs2(own_copy):
+    own_copy.changes = {"token = 5000": "token = 10000"}
+    own_copy.lab.config_path.write_text(own_copy.lab.config_path.read_text() + EXPORT)
+    own_copy.up("--apply-config", timeout=900)
+    return own_copy
 
 
-def test_neither_a_step_during_a_move_nor_a_cancelled_start_gives_clients_an_error(tmp_path):
-    with booted(tmp_path / "lab", LabSpec(memory=700, disk=128, flavour="full", client=True, ctdb=True)) as lab:
-        lab.config_path.write_text(lab.config_path.read_text() + EXPORT)
-        pair = Cluster(lab, tmp_path, {"token = 5000": "token = 10000"})
-        pair.up(timeout=900)
-        pair.until(lambda: all("10.99.0.5" in one for one in pair.both("ip -o addr").values()), "both have an address")
-        start_clients(pair)
-        old = serving_node(pair)
-        new = OTHER[old]
-        call = shlex.join(apply_exports_argv(load(lab.config_path), new, ""))
-        step = f"{SCRIPT}\n{read_scripts(*SUBJECT.layers['exports'].scripts)}\n{call}"
-        assert_locks_are_kept(pair, old, "at rest")
+@on_pair(CTDB)
+def test_on_gfs2_the_server_follows_the_first_address(on_gfs2):
+    pair, lab = on_gfs2, on_gfs2.lab
+    start_clients(pair)
+    lab.run(CLIENT, CONTEND, check=True, timeout=200)
+    first = serving_node(pair)
+    assert_locks_are_kept(pair, first, "at rest")
 
-        lab.run(new, "install /dev/stdin /etc/ctdb/events/legacy/09.wait.script", stdin=HOLD_ADDRESS, check=True)
-        lab.run(old, "systemd-run ctdb disable", check=True)
-        wait = "until grep -qs '[1-9]' /proc/fs/nfsd/threads; do sleep 0.1; done"
-        said = lab.run(new, f"{wait}; sh && ip -o addr && touch /run/go-on", stdin=step, check=True).stdout
-        assert (ADDRESS in said, serving_node(pair)) == (False, new)
-        assert_locks_are_kept(pair, new, "move")
+    lab.run(first, "ctdb disable", check=True)
+    pair.until(lambda: ADDRESS in pair.sh(OTHER[first], "ip addr"), "the address has moved")
+    assert_locks_are_kept(pair, OTHER[first], "move")
+    assert serving_node(pair) == OTHER[first]
 
-        lab.run(new, START_THAT_HANGS, check=True)
-        pair.until(lambda: "hung" in pair.sh(new, "ls /run").split(), "the start hangs")
-        assert lab.run(new, "rm /run/threads; systemctl stop nfs-server; cat /run/threads").stdout == "0\n"
-        lab.run(new, "sh", stdin=step, check=True)
-        assert_locks_are_kept(pair, new, "cancelled start")
+    pair.up()
+    lab.run(OTHER[first], "ctdb disable", check=True)
+    pair.until(lambda: ADDRESS in pair.sh(first, "ip addr"), "the address is back")
+    assert_locks_are_kept(pair, first, "back")
+    print(pair.sh(first, "dmesg | grep lockd:"))
+    assert lab.run(first, "ls /srv/share0/.orchestrate/nfs/statd/sm", check=True).stdout, "a take-over tells it"
 
-        lab.run(old, "systemctl start nfs-server && sh", stdin=step, check=True)
-        assert serving_node(pair) == new
+    pair.up()
+    lost = serving_node(pair)
+    assert_locks_are_kept(pair, lost, "both nodes again")
+    lab.power_off(lost)
+    assert_locks_are_kept(pair, OTHER[lost], "power cut")
+
+
+@on_pair(CTDB)
+def test_neither_a_step_during_a_move_nor_a_cancelled_start_gives_clients_an_error(on_gfs2):
+    pair, lab = on_gfs2, on_gfs2.lab
+    pair.until(lambda: all("10.99.0.5" in one for one in pair.both("ip -o addr").values()), "both have an address")
+    start_clients(pair)
+    old = serving_node(pair)
+    new = OTHER[old]
+    call = shlex.join(apply_exports_argv(load(lab.config_path), new, ""))
+    step = f"{SCRIPT}\n{read_scripts(*SUBJECT.layers['exports'].scripts)}\n{call}"
+    assert_locks_are_kept(pair, old, "at rest")
+
+    lab.run(new, "install /dev/stdin /etc/ctdb/events/legacy/09.wait.script", stdin=HOLD_ADDRESS, check=True)
+    lab.run(old, "systemd-run ctdb disable", check=True)
+    wait = "until grep -qs '[1-9]' /proc/fs/nfsd/threads; do sleep 0.1; done"
+    said = lab.run(new, f"{wait}; sh && ip -o addr && touch /run/go-on", stdin=step, check=True).stdout
+    assert (ADDRESS in said, serving_node(pair)) == (False, new)
+    assert_locks_are_kept(pair, new, "move")
+
+    lab.run(new, START_THAT_HANGS, check=True)
+    pair.until(lambda: "hung" in pair.sh(new, "ls /run").split(), "the start hangs")
+    assert lab.run(new, "rm /run/threads; systemctl stop nfs-server; cat /run/threads").stdout == "0\n"
+    lab.run(new, "sh", stdin=step, check=True)
+    assert_locks_are_kept(pair, new, "cancelled start")
+
+    lab.run(old, "systemctl start nfs-server && sh", stdin=step, check=True)
+    assert serving_node(pair) == new

@@ -6,29 +6,24 @@ import re
 
 import pytest
 
-from tests.bench.shares_pairs import DescribedGfs2, DescribedPair
-from tests.lab.cluster import DISK, N1, N2
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import in_both_layouts
 from tests.lab.office import until
-from tests.lab.power_cut_support import WAIT, held_command, pair_on_own_volumes, start_writer
+from tests.lab.power_cut_support import WAIT, held_command, start_writer
 from tests.lab.service_events import other
 from tests.lab.versions_support import alarms, listed, run_well, take
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [in_both_layouts, pytest.mark.long, pytest.mark.timeout(3600)]
 
-THIN_VOLUME = f"vgcreate -q pair {DISK} && lvcreate -q -y -L 950M -V 750M -T pair/pool -n r0"
-DAMAGE = """sync; dmsetup suspend --nolockfs --noflush pair-pool-tpool &&
-dd if=/dev/urandom of=/dev/mapper/pair-pool_tmeta bs=1M count=4 oflag=direct"""
+DAMAGE = """sync; dmsetup suspend --nolockfs --noflush pair-r0_pool-tpool &&
+dd if=/dev/urandom of=/dev/mapper/pair-r0_pool_tmeta bs=1M count=4 oflag=direct"""
 POOL_IS_GONE = f'{WAIT}; exec /usr/sbin/lvcreate "$@"'
 
 
-@pytest.fixture(scope="module", params=[DescribedGfs2, DescribedPair])
-def pair(request, tmp_path_factory):
-    with pair_on_own_volumes(request.param, tmp_path_factory.mktemp("pool"), THIN_VOLUME) as made:
-        text = made.at.read_text().replace("[resource.r0]\n", '[resource.r0]\nverify_alg = "crc32c"\n')
-        made.at.write_text(f"{text}\n[versions]\nevery_hours = 0\n")
-        made.up("--apply-config", timeout=900)
-        until(lambda: made.whole() and made.ready(), "the pair is ready")
-        yield made
+@pytest.fixture(scope="module")
+def pair(finished):
+    run_well(finished, "versions", "delete", "--all", "--yes")
+    return finished
 
 
 @pytest.fixture(scope="module")
@@ -49,13 +44,13 @@ def until_advised(pair, *words):
 
 
 def until_discards_stay_in_the_pools(pair):
-    table = "dmsetup table pair-pool-tpool"
+    table = "dmsetup table pair-r0_pool-tpool"
     until(lambda: all("no_discard_passdown" in said for said in pair.both(table).values()), "the guards have done that")
-    assert set(pair.both("lvs --noheadings -o discards pair/pool 2>/dev/null | xargs").values()) == {"nopassdown\n"}
+    assert set(pair.both("lvs --noheadings -o discards pair/r0_pool 2>/dev/null | xargs").values()) == {"nopassdown\n"}
 
 
 def assert_is_whole_again(pair, writer):
-    until(lambda: pair.whole() and "thin-pool-inactive" not in alarms(pair), "the alarm clears")
+    until(lambda: pair.is_serving() and "thin-pool-inactive" not in alarms(pair), "the alarm clears")
     until_discards_stay_in_the_pools(pair)
     run_well(pair, "verify", "r0")
     print(f"the client waited for {writer.longest_pause():.1f} s")

@@ -142,7 +142,7 @@ def test_link_cut_during_the_first_sync(cluster: Cluster) -> None:
 
 @pytest.mark.long
 def test_a_second_orchestrator_is_turned_away(cluster: Cluster) -> None:
-    cluster.changes['rate = "400M"'] = 'rate = "8M"'
+    cluster.changes['rate = "400M"'] = 'rate = "250K"'
     first = cluster.start("up")
     assert first.stderr is not None
     for line in first.stderr:
@@ -152,6 +152,7 @@ def test_a_second_orchestrator_is_turned_away(cluster: Cluster) -> None:
     said = cluster.run("up")
     assert said.code == 75, said.err
     assert "Another `orchestrate" in said.err
+    cluster.both("drbdadm disk-options --resync-rate=400M r0")
     _, err = first.communicate(timeout=120)
     assert first.returncode == 0, err
     cluster.assert_dual_primary()

@@ -11,7 +11,7 @@ from fixtures.lab import LabSpec
 from tests.lab.cluster import DISK, N1, N2, Cluster, booted, write_ssh_config
 from tests.lab.task_pages import commands_of, type_here, type_well
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
 
 FILES = {
     "/etc/drbd.d/data.res": f"""resource data {{

@@ -7,9 +7,9 @@ import shlex
 
 import pytest
 
-from fixtures.lab import LabSpec
 from tests.lab import working_day_support as day
-from tests.lab.cluster import N1, N2, booted
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import in_both_layouts
 from tests.lab.office import until
 from tests.lab.smb_client import writing_to
 from tests.lab.task_pages import type_here
@@ -25,40 +25,35 @@ seq 5000 >new.txt; chown anna new.txt; echo victim >both.txt; cd /; umount /mnt
 """
 
 
-@pytest.mark.parametrize(("layout", "mistake"), [(day.BOTH_SERVE, "forced twice"), (day.ONE_SERVES, "new metadata")])
-def test_the_typed_advice_brings_the_files_back(layout, mistake, tmp_path, monkeypatch):
-    with booted(tmp_path / "lab", LabSpec(flavour="full", memory=1000, disk=1200)) as lab:
-        monkeypatch.setenv("HOME", str(tmp_path))
-        monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-        pair = day.describe_pair(lab, tmp_path, layout)
-        day.start_pair(pair)
-        lab.run(N1, f"cd {TOP}; for one in theirs gone both last; do seq 3000 >$one.txt; sync; done", check=True)
-        day.type_and_succeed(pair, f"orchestrate down --node {N2}")
-        lab.run(N1, f"cd {TOP}; echo survivor | tee theirs.txt both.txt; rm gone.txt; sync", check=True)
-        with writing_to(lab, "10.99.0.50", "files", f"{day.USER}%{day.PASSWORD}") as client:
-            lab.cut(N2, "repl")
-            lab.run(N2, f"set -e\n{MISTAKES[mistake]}{WRITE_ALONE}", check=True, timeout=300)
-            lab.heal()
-            until(lambda: "recover-splitbrain r0 --plan" in type_here(pair, "orchestrate status").out, "it is named")
-            plan = type_here(pair, "orchestrate recover-splitbrain r0 --plan", timeout=600)
-            print(plan.out)
-            assert (plan.code, "new.txt" in plan.out, "anna" in plan.out, "lost+found" in plan.out) == (
-                10,
-                True,
-                True,
-                False,
-            )
-            said = day.type_and_succeed(pair, re.search(rf"orchestrate .*--victim {N2} .*", plan.out)[0])
-            print(said)
-            assert " -> " not in said
-            put_back = shlex.split(re.search(r"orchestrate .*splitbrain put-back .*", said)[0])
-            print(day.type_and_succeed(pair, shlex.join((*put_back, "--yes"))))
-        print(f"the client's longest pause: {client.longest:.1f} s")
-        assert client.logins == 1
-        found = pair.sh(N1, f"cd {TOP}; wc -l <new.txt; stat -c %U new.txt; cat theirs.txt both.txt both*conflict*")
-        assert found.split() == ["5000", "anna", "survivor", "survivor", "victim"]
-        assert mistake == "new metadata" or pair.sh(N1, f"cd {TOP}; ls gone* theirs* 2>/dev/null").split() == [
-            "theirs.txt"
-        ]
-        assert "Files are served" in day.type_and_succeed(pair, "orchestrate status")
-        day.type_and_succeed(pair, "orchestrate verify r0")
+@in_both_layouts
+def test_the_typed_advice_brings_the_files_back(own_copy):
+    pair, lab = own_copy, own_copy.lab
+    mistake = "forced twice" if pair.both_serve else "new metadata"
+    lab.run(N1, f"cd {TOP}; for one in theirs gone both last; do seq 3000 >$one.txt; sync; done", check=True)
+    day.type_and_succeed(pair, f"orchestrate down --node {N2}")
+    lab.run(N1, f"cd {TOP}; echo survivor | tee theirs.txt both.txt; rm gone.txt; sync", check=True)
+    with writing_to(lab, "10.99.0.50", "files", f"{day.USER}%{day.PASSWORD}") as client:
+        lab.cut(N2, "repl")
+        lab.run(N2, f"set -e\n{MISTAKES[mistake]}{WRITE_ALONE}", check=True, timeout=300)
+        lab.heal()
+        until(lambda: "recover-splitbrain r0 --plan" in type_here(pair, "orchestrate status").out, "it is named")
+        plan = type_here(pair, "orchestrate recover-splitbrain r0 --plan", timeout=600)
+        print(plan.out)
+        assert (plan.code, "new.txt" in plan.out, "anna" in plan.out, "lost+found" in plan.out) == (
+            10,
+            True,
+            True,
+            False,
+        )
+        said = day.type_and_succeed(pair, re.search(rf"orchestrate .*--victim {N2} .*", plan.out)[0])
+        print(said)
+        assert " -> " not in said
+        put_back = shlex.split(re.search(r"orchestrate .*splitbrain put-back .*", said)[0])
+        print(day.type_and_succeed(pair, shlex.join((*put_back, "--yes"))))
+    print(f"the client's longest pause: {client.longest:.1f} s")
+    assert client.logins == 1
+    found = pair.sh(N1, f"cd {TOP}; wc -l <new.txt; stat -c %U new.txt; cat theirs.txt both.txt both*conflict*")
+    assert found.split() == ["5000", "anna", "survivor", "survivor", "victim"]
+    assert mistake == "new metadata" or pair.sh(N1, f"cd {TOP}; ls gone* theirs* 2>/dev/null").split() == ["theirs.txt"]
+    assert "Files are served" in day.type_and_succeed(pair, "orchestrate status")
+    day.type_and_succeed(pair, "orchestrate verify r0")

@@ -6,9 +6,9 @@ import re
 
 import pytest
 
-from fixtures.lab import LabSpec
 from tests.lab import working_day_support as day
-from tests.lab.cluster import N1, N2, booted
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import in_both_layouts
 from tests.lab.office import until
 from tests.lab.smb_client import writing_to
 from tests.lab.task_pages import type_here
@@ -39,41 +39,37 @@ def type_advice(pair, text, command, code=0):
     return said.out
 
 
-@pytest.mark.parametrize("layout", DAMAGE)
-def test_damage_is_an_alarm_until_it_is_repaired(layout, tmp_path, monkeypatch):
-    with booted(tmp_path / "lab", LabSpec(flavour="full", memory=1000, disk=1200)) as lab:
-        monkeypatch.setenv("HOME", str(tmp_path))
-        monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-        pair = day.describe_pair(lab, tmp_path, layout)
-        day.start_pair(pair)
-        lab.run(N1, FILL, check=True)
-        sums, inode, device = (
-            pair.sh(N1, one).strip() for one in (SUMS, f"stat -c %i {TOP}/bad", "findmnt -no SOURCE /srv/files")
-        )
-        lab.run(N1, f"cd {TOP}; exec 3>open; seq 9999 >&3; rm open; setsid -f sleep 20 >/dev/null 2>&1", check=True)
-        with writing_to(lab, "10.99.0.50", "files", f"{day.USER}%{day.PASSWORD}") as client:
-            assert "has no damage" in type_advice(pair, "orchestrate fsck", "fsck")
-        assert (client.logins, ALARM in alarms(pair)) == (1, False)
-
-        lab.run(N1, "fsfreeze -f /srv/files && fsfreeze -u /srv/files", check=True)  # the journal gives up the inode
-        pair.both(DROP_CACHES)
-        lab.run(N1, f"{DAMAGE[layout].format(inode=inode, device=device)} && {DROP_CACHES}", check=True)
-        lab.run(N1, f"timeout 20 rm {TOP}/bad")  # over SMB, it would only move to the recycle bin
-        until(lambda: ALARM in alarms(pair), "the damage is named")
-        if layout == day.BOTH_SERVE:  # after the withdrawal, Linux hangs or crashes
-            until(lambda: re.search(f"orchestrate fence|switch {N1} on", status(pair)), "a restart is advised")
-            if "orchestrate fence" in (said := status(pair)):
-                type_advice(pair, said, "fence")
-            lab.power_on(N1)
-            until(lambda: "type next: orchestrate fsck" in status(pair), "the pair serves again")
-        if "fsck --repair" not in (said := status(pair)):
-            type_advice(pair, said, "fsck", code=10)
-        assert "is repaired" in type_advice(pair, status(pair), "fsck --repair")
-        assert (pair.sh(N1, SUMS).strip(), ALARM in alarms(pair)) == (sums, False)
-        assert "maintenance" not in day.type_and_succeed(pair, "orchestrate status")
+@in_both_layouts
+def test_damage_is_an_alarm_until_it_is_repaired(own_copy):
+    pair, lab, layout = own_copy, own_copy.lab, own_copy.layout
+    lab.run(N1, FILL, check=True)
+    sums, inode, device = (
+        pair.sh(N1, one).strip() for one in (SUMS, f"stat -c %i {TOP}/bad", "findmnt -no SOURCE /srv/files")
+    )
+    lab.run(N1, f"cd {TOP}; exec 3>open; seq 9999 >&3; rm open; setsid -f sleep 20 >/dev/null 2>&1", check=True)
+    with writing_to(lab, "10.99.0.50", "files", f"{day.USER}%{day.PASSWORD}") as client:
         assert "has no damage" in type_advice(pair, "orchestrate fsck", "fsck")
+    assert (client.logins, ALARM in alarms(pair)) == (1, False)
 
-        lab.power_off(N1)
-        until(lambda: f"Files are served by {N2}. {N1} is off" in status(pair), "the other node serves alone")
-        assert "has no damage" in type_advice(pair, "orchestrate fsck --repair", "fsck")
-        assert pair.sh(N2, SUMS).strip() == sums
+    lab.run(N1, "fsfreeze -f /srv/files && fsfreeze -u /srv/files", check=True)  # the journal gives up the inode
+    pair.both(DROP_CACHES)
+    lab.run(N1, f"{DAMAGE[layout].format(inode=inode, device=device)} && {DROP_CACHES}", check=True)
+    lab.run(N1, f"timeout 20 rm {TOP}/bad")  # over SMB, it would only move to the recycle bin
+    until(lambda: ALARM in alarms(pair), "the damage is named")
+    if layout == day.BOTH_SERVE:  # after the withdrawal, Linux hangs or crashes
+        until(lambda: re.search(f"orchestrate fence|switch {N1} on", status(pair)), "a restart is advised")
+        if "orchestrate fence" in (said := status(pair)):
+            type_advice(pair, said, "fence")
+        lab.power_on(N1)
+        until(lambda: "type next: orchestrate fsck" in status(pair), "the pair serves again")
+    if "fsck --repair" not in (said := status(pair)):
+        type_advice(pair, said, "fsck", code=10)
+    assert "is repaired" in type_advice(pair, status(pair), "fsck --repair")
+    assert (pair.sh(N1, SUMS).strip(), ALARM in alarms(pair)) == (sums, False)
+    assert "maintenance" not in day.type_and_succeed(pair, "orchestrate status")
+    assert "has no damage" in type_advice(pair, "orchestrate fsck", "fsck")
+
+    lab.power_off(N1)
+    until(lambda: f"Files are served by {N2}. {N1} is off" in status(pair), "the other node serves alone")
+    assert "has no damage" in type_advice(pair, "orchestrate fsck --repair", "fsck")
+    assert pair.sh(N2, SUMS).strip() == sums

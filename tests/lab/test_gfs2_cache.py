@@ -8,9 +8,10 @@ from fixtures.lab import LabSpec
 from orchestrator.subjects.gfs2.cache_limit import UNIT
 from orchestrator.subjects.snapshots.freeze import SCRIPT as FREEZE_SCRIPT
 from tests.lab.cluster import N1, N2, Cluster, booted
+from tests.lab.kinds import PLAIN_SAMBA, on_pair
 from tests.lab.working_day_support import Server, cost_of
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 FILES, DEFAULT_LIMIT = 16000, 5000
 MAKE_FILES = f"""
@@ -97,12 +98,12 @@ def test_the_limit_leaves_few_locks_to_recover(tmp_path):
         assert locks_after_power_cut(pair) >= 2 * FILES
 
 
-def test_the_free_room_can_be_written_after_closed_files_got_attributes(tmp_path):
-    with booted(tmp_path / "lab", LabSpec(memory=400, disk=256, flavour="full")) as lab:
-        pair = Cluster(lab, tmp_path)
-        pair.up(timeout=900)
-        lab.run(N1, f"systemctl stop {UNIT}; python3", stdin=MOVE_IN, timeout=600, check=True)
-        assert "No space left" in pair.sh(N1, f"{FILL}; rm /srv/share0/large"), "this kernel reserves nothing"
-        lab.run(N1, f"systemctl start {UNIT}", check=True)
-        pair.until(lambda: "reserved" in pair.sh(N1, f"journalctl -q -u {UNIT}"), "the caches are emptied")
-        lab.run(N1, FILL, timeout=300, check=True)
+@on_pair(PLAIN_SAMBA)
+def test_the_free_room_can_be_written_after_closed_files_got_attributes(own_copy):
+    pair, lab = own_copy, own_copy.lab
+    pair.up(timeout=900)
+    lab.run(N1, f"systemctl stop {UNIT}; python3", stdin=MOVE_IN, timeout=600, check=True)
+    assert "No space left" in pair.sh(N1, f"{FILL}; rm /srv/share0/large"), "this kernel reserves nothing"
+    lab.run(N1, f"systemctl start {UNIT}", check=True)
+    pair.until(lambda: "reserved" in pair.sh(N1, f"journalctl -q -u {UNIT}"), "the caches are emptied")
+    lab.run(N1, FILL, timeout=300, check=True)

@@ -10,7 +10,7 @@ from fixtures.lab.unstable_kernel import provide_without_gfs2_leak
 from states.health.next_kernel import LEAKING_LINUX
 from tests.lab.cluster import N1, booted
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
 HAZARDS = Path(__file__).parents[2] / "docs/reference/hazards.md"
 FILES, ROUNDS = 2000, 5

@@ -8,32 +8,16 @@ import time
 
 import pytest
 
-from fixtures.lab import LabSpec
-from fixtures.lab.layout import parse_size
 from orchestrator.subjects.versions.paths import format_time
 from orchestrator.subjects.versions.places import MOUNTS_DIR, stamp_of, version_folder
-from tests.lab.cluster import N1, N2, booted
-from tests.lab.office import keep_logs, until
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import in_both_layouts, where_both_serve
+from tests.lab.office import until
 from tests.lab.versions_support import alarms, listed, run_well, serving, take
-from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, PASSWORD, USER, describe_pair, start_pair
+from tests.lab.working_day_support import PASSWORD, USER
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
+pytestmark = [in_both_layouts, pytest.mark.long, pytest.mark.timeout(2400)]
 TOP, NAMES = "/srv/files/files", ("salaries", "hr/contract", "menu")
-
-
-@pytest.fixture(scope="module", params=[BOTH_SERVE, ONE_SERVES])
-def pair(request, tmp_path_factory):
-    folder, spec = tmp_path_factory.mktemp("hidden"), LabSpec(flavour="full", disk=parse_size("1G"), memory=700)
-    with booted(folder / "lab", spec) as lab, pytest.MonkeyPatch.context() as patch:
-        patch.setenv("XDG_STATE_HOME", str(folder))
-        made = describe_pair(lab, folder, request.param)
-        patch.setenv("HOME", str(folder))
-        made.at.write_text(made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n"))
-        try:
-            start_pair(made)
-            yield made
-        finally:
-            keep_logs(made)
 
 
 def smbclient(pair, node, commands, password=PASSWORD):
@@ -51,7 +35,9 @@ def readable_by_root(pair, node, at):
     return {name for name in NAMES if f"text of {name}" in said}
 
 
-def test_wrong_passwords_are_slowed(pair):
+@where_both_serve
+def test_wrong_passwords_are_slowed(finished):
+    pair = finished
     node = serving(pair)
     pair.sh(node, "for try in $(seq 20); do smbclient //127.0.0.1/files -U " + USER + "%wrong -c ls & done; wait")
     assert "127.0.0.1 are slowed" in pair.sh(node, "journalctl -u orchestrate-flusher")
@@ -59,7 +45,8 @@ def test_wrong_passwords_are_slowed(pair):
     assert "flusher-failed" not in alarms(pair)
 
 
-def test_a_hidden_path_stays_hidden(pair):
+def test_a_hidden_path_stays_hidden(finished):
+    pair = finished
     first = serving(pair)
     second = N2 if first == N1 else N1
     pair.sh(first, "; ".join(f"echo text of {name} >/run/text{number}" for number, name in enumerate(NAMES)))

@@ -8,14 +8,14 @@ import pytest
 from attrs import evolve
 
 from states.subjects.disk.table import TABLE
-from tests.lab import working_day_support as day
 from tests.lab.cluster import DISK, N1, N2
-from tests.lab.growing_office_support import office, typed, write_key
+from tests.lab.growing_office_support import typed, write_key
+from tests.lab.kinds import where_both_serve
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
 from tests.lab.versions_support import serving
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [where_both_serve, pytest.mark.long, pytest.mark.timeout(3600)]
 DIES_AT = """
 import os, signal, sys
 from orchestrator.__main__ import main
@@ -37,12 +37,6 @@ main()
 KILLED = 128 + 9
 
 
-@pytest.fixture(scope="module", params=list(day.ADDRESSES))
-def served(request, tmp_path_factory):
-    with office(tmp_path_factory.mktemp("killed"), request.param) as made:
-        yield made
-
-
 def kill_at(pair, line, event, moment):
     said = type_here(evolve(pair, program=(sys.executable, "-c", DIES_AT, event, moment)), f"{line}; exit $?", 1200)
     assert said.code == KILLED, (event, moment, said)
@@ -50,16 +44,15 @@ def kill_at(pair, line, event, moment):
     print(f"killed {moment} {event}")
 
 
-def test_the_growth_of_a_cached_pair(served):
+def test_the_growth_of_a_cached_pair(finished, writer):
     """It takes every row of the table. Each `up` goes on from where the last one was killed."""
-    pair, writer = served
+    pair = finished
     write_key(pair, "cache", '"/dev/ubdd"')
     typed(pair, "orchestrate up")
     size = "df -m --output=size /srv/files | tail -n 1"
     before = int(pair.sh(serving(pair), size))
     write_key(pair, "disks", f'["{DISK}", "/dev/ubdc"]')
-    both_serve = "[filesystem." in pair.at.read_text()
-    for event in dict.fromkeys(row.event for row in TABLE if both_serve or row.event != "stop_second"):
+    for event in dict.fromkeys(row.event for row in TABLE):
         for moment in ("before", "after"):
             kill_at(pair, "orchestrate up", event, moment)
     typed(pair, "orchestrate up")
@@ -72,8 +65,8 @@ def test_the_growth_of_a_cached_pair(served):
     writer.assert_nothing_is_lost(serving(pair))
 
 
-def test_the_copy_from_an_old_server(served):
-    pair, _ = served
+def test_the_copy_from_an_old_server(finished):
+    pair = finished
     pair.both("mkdir /root/old && seq 9 >/root/old/list")
     line = "orchestrate move-in /root/old files/moved"
     for moment in ("before", "after"):

@@ -28,7 +28,7 @@ ip addr add {ADDRESS}/24 dev vec0 && systemctl start notes && sha256sum <{WHERE}
 """
 
 
-@pytest.fixture(params=["DRBD 8.4", "DRBD 9"])
+@pytest.fixture(params=["DRBD 8.4", pytest.param("DRBD 9", marks=pytest.mark.long_run)])
 def pair(tmp_path, request):
     """Two servers with a blank logical volume each."""
     spec = drbd_9_spec() if request.param == "DRBD 9" else LabSpec()

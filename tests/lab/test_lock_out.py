@@ -8,11 +8,10 @@ from pathlib import Path
 import pytest
 
 from fixtures.clients import real_formats
-from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT
-from tests.lab import working_day_support as day
-from tests.lab.cluster import N1, N2, booted
-from tests.lab.office import keep_logs, until
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import in_both_layouts, where_both_serve
+from tests.lab.office import until
 from tests.lab.ransomware_support import (
     DOCUMENTS,
     add_bob,
@@ -24,8 +23,7 @@ from tests.lab.ransomware_support import (
 )
 from tests.lab.versions_support import can_write, run_well, serving, take
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
-SPEC = LabSpec(flavour="full", memory=1000, disk=1200, client=True)
+pytestmark = [where_both_serve, pytest.mark.long, pytest.mark.timeout(3600)]
 RECORDS = "/var/lib/orchestrate/ransomware"
 GUESTS = '\n[share.open]\npath = "open"\nguests = "write"\n'
 WRITE_ON = """
@@ -37,23 +35,12 @@ with open("/guest/log", "wb", buffering=0) as file:
 """
 
 
-@pytest.fixture(scope="module", params=[day.BOTH_SERVE, day.ONE_SERVES])
-def pair(request, tmp_path_factory):
-    folder = tmp_path_factory.mktemp("lock-out")
-    with booted(folder / "lab", SPEC) as lab, pytest.MonkeyPatch.context() as patch:
-        patch.setenv("HOME", str(folder))
-        patch.setenv("XDG_STATE_HOME", str(folder))
-        made = day.describe_pair(lab, folder, request.param)
-        made.at.write_text(made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n") + GUESTS)
-        try:
-            day.start_pair(made)
-            add_bob(made)
-            mount = f"mount -t cifs -o user={day.USER},password={day.PASSWORD},hard,iocharset=utf8"
-            lab.run(CLIENT, f"{mount} //10.99.0.50/files /mnt", check=True)
-            office_work(made, serving(made), "documents", DOCUMENTS, "300")
-            yield made
-        finally:
-            keep_logs(made)
+@pytest.fixture(scope="module")
+def pair(finished):
+    finished.apply(GUESTS)
+    add_bob(finished)
+    office_work(finished, serving(finished), "documents", DOCUMENTS, "300")
+    return finished
 
 
 def damage(pair, first, count):
@@ -90,6 +77,7 @@ def test_saving_real_formats_again_locks_nobody_out_and_marks_the_version(pair):
     pair.sh(serving(pair), "rm -r /srv/files/files/formats")
 
 
+@in_both_layouts
 def test_the_lock_out_holds_with_full_system_disks(pair):
     wanted = documents(pair)
     take(pair)
@@ -136,6 +124,7 @@ def test_each_incident_is_decided_by_itself(pair):
     restore_and_end(pair, wanted)
 
 
+@in_both_layouts
 def test_the_nodes_count_together_and_a_power_cut_loses_no_file(pair):
     wanted, lost = documents(pair), N1 if "10.99.0.50/" in pair.sh(N1, "ip -o address") else N2
     take(pair)

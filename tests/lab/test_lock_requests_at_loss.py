@@ -8,7 +8,7 @@ from orchestrator.node import look
 from orchestrator.text.output_sections import OutputSections
 from tests.lab.cluster import N1, N2, Cluster, booted
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 FILES = 2000
 MAKE_FILES = f"""

@@ -14,7 +14,7 @@ from tests.lab.long_copy_support import with_rate
 from tests.lab.on_nodes_support import MARK, OwnPair
 from tests.lab.witness_support import WitnessedPair
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
 
 @define

@@ -11,17 +11,17 @@ import hashlib
 import random
 import re
 import shlex
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from collections.abc import Callable
 from typing import Any
 
 import pytest
 
 from tests.lab.behind import HOLDERS, RULE, assert_same_data, booted_by_the_distribution
-from tests.lab.cluster import N1, N2, booted
-from tests.lab.stack_cluster import DEVICE, NAME, NOTHING_LEFT, SPEC, UNHURRIED, VG, StackCluster
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import PLAIN_SAMBA, on_pair
+from tests.lab.stack_cluster import DEVICE, NAME, NOTHING_LEFT, UNHURRIED, VG, StackCluster
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
+pytestmark = [on_pair(PLAIN_SAMBA), pytest.mark.long, pytest.mark.timeout(1500)]
 
 FILTER = "/etc/lvm/lvmlocal.conf"
 NO_FILTER = f"mv {FILTER} {FILTER}.taken"
@@ -78,19 +78,17 @@ WAYS: dict[str, Callable[[StackCluster], None]] = {
 
 
 @pytest.fixture(scope="module")
-def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[StackCluster]:
-    """Two nodes, blank at first."""
-    folder: Path = tmp_path_factory.mktemp("lvm")
-    with booted(folder / "lab", SPEC) as lab:
-        yield StackCluster(lab, folder, changes=UNHURRIED)
+def nodes(finished: StackCluster) -> StackCluster:
+    """They serve a file."""
+    finished.changes = UNHURRIED
+    finished.up("-q", "--apply-config")
+    finished.put(N1, "kept", KEPT)
+    return finished
 
 
 @pytest.fixture
 def down(nodes: StackCluster) -> StackCluster:
     """The stack was up once, and is down; nothing was ever done behind DRBD's back."""
-    if not nodes.used:
-        nodes.up("-q")
-        nodes.put(N1, "kept", KEPT)
     taken = nodes.run("down")
     assert taken.code == 0, taken.err
     nodes.both(f"rm -f {RULE}")

@@ -124,7 +124,7 @@ def test_unrelated_data(cluster: Cluster) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.packet_filter
+@pytest.mark.release_kernel
 def test_the_port_is_opened_where_iptables_blocks_it(cluster: Cluster) -> None:
     cluster.sh(
         N2, "iptables-legacy -A INPUT -p tcp --dport 22 -j ACCEPT; iptables-legacy -A INPUT -i vec1 -p tcp -j DROP"
@@ -138,7 +138,7 @@ def test_the_port_is_opened_where_iptables_blocks_it(cluster: Cluster) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.packet_filter
+@pytest.mark.release_kernel
 def test_a_port_blocked_where_we_do_not_open_ends_at_the_deadline(cluster: Cluster) -> None:
     cluster.resource("connect_deadline = 8")
     for node in (N1, N2):

@@ -6,21 +6,21 @@ import pytest
 
 from tests.lab import working_day_support as day
 from tests.lab.cluster import DISK, N1, N2
-from tests.lab.growing_office_support import blank_disk, office, typed, write_key
+from tests.lab.growing_office_support import blank_disk, typed, write_key
+from tests.lab.kinds import in_both_layouts, where_both_serve
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
 from tests.lab.versions_support import serving
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [where_both_serve, pytest.mark.long, pytest.mark.timeout(3600)]
 
 SECOND, FAST = "/dev/ubdc", "/dev/ubdd"
 SHARE = "/srv/files/files"
 
 
-@pytest.fixture(scope="module", params=list(day.ADDRESSES))
-def served(request, tmp_path_factory):
-    with office(tmp_path_factory.mktemp("disks"), request.param) as made:
-        yield made
+@pytest.fixture
+def pair(finished):
+    return finished
 
 
 def size_mib(pair):
@@ -38,8 +38,7 @@ def assert_is_whole(pair, writer):
     writer.assert_nothing_is_lost(serving(pair))
 
 
-def test_a_used_disk_of_one_node_changes_neither(served):
-    pair, _ = served
+def test_a_used_disk_of_one_node_changes_neither(pair):
     pair.lab.run(N2, f"mkfs.ext4 -q {SECOND}", check=True)
     write_key(pair, "disks", f'["{DISK}", "{SECOND}"]')
     said = type_here(pair, "orchestrate up")
@@ -48,8 +47,8 @@ def test_a_used_disk_of_one_node_changes_neither(served):
     pair.lab.run(N2, f"wipefs -a {SECOND}", check=True)
 
 
-def test_the_pair_grows_onto_one_more_disk(served):
-    pair, writer = served
+@in_both_layouts
+def test_the_pair_grows_onto_one_more_disk(pair, writer):
     before = size_mib(pair)
     write_key(pair, "disks", f'["{DISK}", "{SECOND}"]')
     assert "The replicated volume grows to 1.6 GiB" in " ".join(type_here(pair, "orchestrate plan").out.split())
@@ -59,8 +58,8 @@ def test_the_pair_grows_onto_one_more_disk(served):
     assert_is_whole(pair, writer)
 
 
-def test_a_cache_keeps_what_was_confirmed_at_a_power_cut(served):
-    pair, writer = served
+@in_both_layouts
+def test_a_cache_keeps_what_was_confirmed_at_a_power_cut(pair, writer):
     assert "The slower cache" in typed(pair, f"orchestrate speed --cache {FAST}")
     write_key(pair, "cache", f'"{FAST}"')
     typed(pair, "orchestrate up")
@@ -76,8 +75,7 @@ def test_a_cache_keeps_what_was_confirmed_at_a_power_cut(served):
 
 
 @pytest.mark.parametrize("number", [3, 2], ids=["the cache", "the second disk"])
-def test_a_node_that_has_lost_a_disk_is_copied_again(served, number):
-    pair, writer = served
+def test_a_node_that_has_lost_a_disk_is_copied_again(pair, writer, number):
     pair.lab.power_off(N2)
     until(lambda: "Outdated" in pair.sh(N1, "cat /proc/drbd"), "the other node has fenced it", 1)
     blank_disk(pair, N2, number)
@@ -89,8 +87,8 @@ def test_a_node_that_has_lost_a_disk_is_copied_again(served, number):
     assert_is_whole(pair, writer)
 
 
-def test_the_cache_goes_with_its_key(served):
-    pair, writer = served
+@in_both_layouts
+def test_the_cache_goes_with_its_key(pair, writer):
     write_key(pair, "cache", None)
     typed(pair, "orchestrate up")
     assert (cached_nodes(pair), set(pair.both(f"wipefs {FAST}").values())) == (set(), {""})

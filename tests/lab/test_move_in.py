@@ -4,7 +4,8 @@ import pytest
 from attrs import evolve
 
 from tests.lab import working_day_support as day
-from tests.lab.growing_office_support import as_client, office, typed
+from tests.lab.growing_office_support import as_client, typed
+from tests.lab.kinds import in_both_layouts, where_both_serve
 from tests.lab.versions_support import serving
 from tests.users.apple_double_support import FINDER_INFO, apple_double
 
@@ -55,8 +56,11 @@ def copy_files_of_a_mac(pair):
     day.smbclient(pair, anna, ["deltree mac"])
 
 
-@pytest.mark.parametrize("layout", day.ADDRESSES)
-def test_the_files_of_a_share_can_be_used_by_its_users(tmp_path, layout):
-    with office(tmp_path, layout) as (pair, _):
-        copy_from_own_share(pair)
-        copy_files_of_a_mac(pair)
+@in_both_layouts
+def test_the_files_of_a_share_can_be_used_by_its_users(finished):
+    copy_from_own_share(finished)
+
+
+@where_both_serve
+def test_the_files_of_a_mac_get_their_streams(finished):
+    copy_files_of_a_mac(finished)

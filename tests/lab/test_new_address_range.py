@@ -8,8 +8,8 @@ import subprocess
 import pytest
 
 from tests.lab import working_day_support as day
-from tests.lab.cluster import booted
-from tests.lab.growing_office_support import SPEC, typed
+from tests.lab.growing_office_support import typed
+from tests.lab.kinds import in_both_layouts
 from tests.support.manual import manual_text
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
@@ -41,9 +41,6 @@ def renumber(pair, layout):
     assert "10.99.0.5" not in typed(pair, "orchestrate status")
 
 
-@pytest.mark.parametrize("layout", day.ADDRESSES)
-def test_the_pair_serves_in_the_new_range(tmp_path, layout):
-    with booted(tmp_path / "lab", SPEC) as lab:
-        pair = day.describe_pair(lab, tmp_path, layout)
-        day.start_pair(pair)
-        renumber(pair, layout)
+@in_both_layouts
+def test_the_pair_serves_in_the_new_range(own_copy):
+    renumber(own_copy, own_copy.layout)

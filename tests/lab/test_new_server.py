@@ -6,7 +6,8 @@ import pytest
 
 from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, N2
-from tests.lab.growing_office_support import blank_disk, office, typed
+from tests.lab.growing_office_support import blank_disk, typed
+from tests.lab.kinds import in_both_layouts
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
 
@@ -27,7 +28,6 @@ def replace_server(pair, writer, layout):
     day.smbclient(pair, day.Server(day.ADDRESSES[layout]), [f"put {day.local_file(pair, 1)} new"])
 
 
-@pytest.mark.parametrize("layout", day.ADDRESSES)
-def test_one_up_sets_the_new_server_up(tmp_path, layout):
-    with office(tmp_path, layout) as (pair, writer):
-        replace_server(pair, writer, layout)
+@in_both_layouts
+def test_one_up_sets_the_new_server_up(finished, writer):
+    replace_server(finished, writer, finished.layout)

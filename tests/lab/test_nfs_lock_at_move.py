@@ -4,11 +4,11 @@ import time
 
 import pytest
 
-from fixtures.lab import LabSpec
-from tests.lab.cluster import N1, N2, Cluster, booted
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import CTDB, on_pair
 from tests.lab.office import reboot
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [on_pair(CTDB), pytest.mark.long, pytest.mark.timeout(1800)]
 
 ADDRESS, EXPORT = "10.99.0.50", '[nfs]\nversion3 = true\n[export.work]\nwrite = ["10.99.0.0/24"]\n\n[samba]'
 EXPORTED = "/srv/share0/work"
@@ -26,16 +26,14 @@ print(name, "wrote", flush=True)
 
 
 @pytest.fixture(scope="module")
-def pair(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("lock")
-    with booted(folder / "lab", LabSpec(disk=128, flavour="full", ctdb=True, client=True)) as lab:
-        pair = Cluster(lab, folder, {"[samba]": EXPORT})
-        pair.up(timeout=900)
-        lab.run("client", "cat >/run/lock.py", stdin=LOCK, check=True)
-        for name, version in (("holder", "4.2"), ("waiter", "4.1")):  # with two versions they are two clients
-            mount = f"mount --mkdir -t nfs -o vers={version},nosharecache {ADDRESS}:{EXPORTED} /mnt/{name}"
-            lab.run("client", mount, timeout=200, check=True)
-        yield pair
+def pair(finished):
+    finished.changes = {"[samba]": EXPORT}
+    finished.up("--apply-config", timeout=900)
+    finished.lab.run("client", "cat >/run/lock.py", stdin=LOCK, check=True)
+    for name, version in (("holder", "4.2"), ("waiter", "4.1")):  # with two versions they are two clients
+        mount = f"mount --mkdir -t nfs -o vers={version},nosharecache {ADDRESS}:{EXPORTED} /mnt/{name}"
+        finished.lab.run("client", mount, timeout=200, check=True)
+    return finished
 
 
 def move(pair, node):

@@ -55,17 +55,6 @@ def alarms(pair):
     return [alert for alert in alerts if alert["severity"] != "notice" and alert["status"] != "cleared"]
 
 
-def test_a_reboot_moves_the_service_and_fences_no_node(tmp_path):
-    # Other labs run beside this one, so a node may get no processor for seconds.
-    with office(tmp_path, {"minor = 1": "minor = 1\nping_timeout = 100"}) as pair:
-        share = f"smbclient -N //{ADDRESS}/files -c"
-        first = serving_when_whole(pair)
-        pair.lab.run(OTHER[first], f"{share} 'put /etc/os-release hello'", check=True)
-        reboot(pair, first, "reboot")
-        assert serving_when_whole(pair) == OTHER[first]
-        assert "ID=debian" in pair.sh(first, f"{share} 'get hello -'")
-
-
 @pytest.fixture(scope="module", params=["agents", "witness"])
 def pair(request, tmp_path_factory):
     folder, units = tmp_path_factory.mktemp(request.param), {'["smbd"]': '["smbd", "nfs-server"]'}

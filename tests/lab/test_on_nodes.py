@@ -13,7 +13,7 @@ from tests.lab.cluster import N1, N2, booted
 from tests.lab.on_nodes_support import ALERTS, MARK, OwnPair, later_version
 from tests.lab.service_events import other
 
-pytestmark = [pytest.mark.full, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.timeout(1200)]
 
 PAGE = "python3 -c 'import urllib.request as r; print(r.urlopen(\"http://localhost:9943/metrics\").read().decode())'"
 REMOVE_KEYS = "sed -i /orchestrate-node/d /root/.ssh/authorized_keys"

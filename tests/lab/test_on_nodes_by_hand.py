@@ -8,7 +8,7 @@ from fixtures.lab import LabSpec, notes
 from tests.lab.cluster import N1, N2, booted
 from tests.lab.service_pair import ServicePair
 
-pytestmark = [pytest.mark.long, pytest.mark.full, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 DEFINES = """exec 2>&1; set -e
 sed -i 's/usage-count yes/usage-count no/' /etc/drbd.d/global_common.conf; modprobe drbd

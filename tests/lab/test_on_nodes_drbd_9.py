@@ -16,7 +16,7 @@ from tests.lab.service_events import no_network, other
 from tests.lab.service_pair import ServicePair
 from tests.lab.three_nodes import ALL, N3, Three
 
-pytestmark = [pytest.mark.long, pytest.mark.full, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long_run, pytest.mark.long, pytest.mark.timeout(1800)]
 
 
 @pytest.fixture(scope="module")

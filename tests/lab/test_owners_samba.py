@@ -6,36 +6,23 @@ import json
 
 import pytest
 
-from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT
 from tests.lab import working_day_support as day
-from tests.lab.cluster import N1, N2, booted
-from tests.lab.office import keep_logs, until
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import where_both_serve, where_one_serves
+from tests.lab.office import until
 from tests.lab.ransomware_support import add_bob, mount_as_bob
 from tests.lab.versions_support import run_well, serving, take
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
-one_serves, both_serve = (
-    pytest.mark.parametrize("pair", [one], indirect=True) for one in (day.ONE_SERVES, day.BOTH_SERVE)
-)
 LOGIN = f"{day.USER}%{day.PASSWORD}"
 EXPORTS = "".join(f'\n[export.{name}]\nwrite = ["10.99.0.0/24"]\n' for name in ("work", "spare"))
 
 
 @pytest.fixture(scope="module")
-def pair(tmp_path_factory, request):
-    folder, layout = tmp_path_factory.mktemp("owner"), request.param
-    spec = LabSpec(flavour="full", memory=1000, disk=1200, client=True)
-    with booted(folder / "lab", spec) as lab, pytest.MonkeyPatch.context() as patch:
-        patch.setenv("HOME", str(folder))
-        patch.setenv("XDG_STATE_HOME", str(folder))
-        made = day.describe_pair(lab, folder, layout)
-        made.at.write_text(made.at.read_text() + EXPORTS)
-        try:
-            day.start_pair(made)
-            yield made
-        finally:
-            keep_logs(made)
+def pair(finished):
+    finished.apply(EXPORTS)
+    return finished
 
 
 def standby(pair):
@@ -79,7 +66,7 @@ def assert_lost_export_is_an_outage(pair, *, awaits_supervisor):
     until(lambda: words not in text_of(pair.run("status")), "the export opens again")
 
 
-@one_serves
+@where_one_serves
 def test_a_move_is_refused_or_ends_with_clients_that_get_in(pair):
     first, second = serving(pair), standby(pair)
     bind_to(pair, second, "lo eth7")
@@ -97,7 +84,7 @@ def test_a_move_is_refused_or_ends_with_clients_that_get_in(pair):
         assert (serving(pair), lets_in(pair, "10.99.0.50")) == (target, True)
 
 
-@one_serves
+@where_one_serves
 def test_a_move_is_undone_if_the_real_smbd_refuses_afterwards(pair):
     first, second = serving(pair), standby(pair)
     hide_share_at(pair, second, "10.99.0.50")
@@ -107,7 +94,7 @@ def test_a_move_is_undone_if_the_real_smbd_refuses_afterwards(pair):
     assert (serving(pair), lets_in(pair, "10.99.0.50")) == (first, True)
 
 
-@one_serves
+@where_one_serves
 def test_speed_names_lost_packets(pair):
     def limits():
         (mount,) = json.loads(run_well(pair, "speed", "--json"))["mounts"]
@@ -122,15 +109,14 @@ def test_speed_names_lost_packets(pair):
         pair.lab.heal()
 
 
-@one_serves
+@where_one_serves
 def test_the_deleter_of_an_open_file_is_named_and_so_is_its_version(pair):
     def deleters():
         return [one["user"] for one in pair.run("audit", "files/shared", "--deleted", "--json").json()["events"]]
 
     add_bob(pair)
     assert mount_as_bob(pair)
-    mount = f"mount -t cifs -o user={day.USER},password={day.PASSWORD},nosharesock //10.99.0.50/files /mnt"
-    pair.lab.run(CLIENT, f"{mount} && echo text >/mnt/shared && sync", check=True)
+    pair.lab.run(CLIENT, "echo text >/mnt/shared && sync", check=True)
     take(pair)
     listed = run_well(pair, "versions", "list", "files/shared")
     print(listed)
@@ -142,12 +128,12 @@ def test_the_deleter_of_an_open_file_is_named_and_so_is_its_version(pair):
     assert "versions restore files/shared" in said
 
 
-@one_serves
+@where_one_serves
 def test_a_supervisor_finds_an_export_that_no_client_can_mount(pair):
     assert_lost_export_is_an_outage(pair, awaits_supervisor=True)
 
 
-@both_serve
+@where_both_serve
 def test_a_move_of_addresses_fails_if_their_clients_are_refused(pair):
     address = "10.99.0.51"
     assert_lost_export_is_an_outage(pair, awaits_supervisor=False)

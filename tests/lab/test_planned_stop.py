@@ -8,23 +8,22 @@ from __future__ import annotations
 import pytest
 from attrs import define
 
-from fixtures.lab import LabError, LabSpec
+from fixtures.lab import LabError
 from fixtures.lab.layout import CLIENT
-from tests.lab.cluster import N1, N2, Cluster, booted
+from tests.lab.cluster import N1, N2, Cluster
+from tests.lab.kinds import CTDB, on_pair
 from tests.lab.office import PATIENCE_SECONDS, Writer, reboot, until
 
-pytestmark = pytest.mark.timeout(4 * PATIENCE_SECONDS)
+pytestmark = [on_pair(CTDB), pytest.mark.timeout(4 * PATIENCE_SECONDS)]
 
 NFS_ADDRESS, OTHER_ADDRESS = "10.99.0.50", "10.99.0.51"
 CHANGES = {
-    "/srv/share0": "/srv/files",
-    "minor = 1\n": "minor = 1\nskip_initial_sync = true\n",
     "[samba]": '[export.work]\nwrite = ["10.99.0.0/24"]\n\n[supervise]\nwithout = ["alerts", "backup"]\non_nodes = true\n\n[samba]',
 }
 MOUNTS = {
     "/mnt/cifs50": f"-t cifs //{NFS_ADDRESS}/share0 -o guest,hard,nosharesock",
     "/mnt/cifs51": f"-t cifs //{OTHER_ADDRESS}/share0 -o guest,hard,nosharesock",
-    "/mnt/nfs": f"-t nfs {NFS_ADDRESS}:/srv/files/work -o vers=4.2",
+    "/mnt/nfs": f"-t nfs {NFS_ADDRESS}:/srv/share0/work -o vers=4.2",
 }
 # A fence of the first node takes longer, because it begins with a delay. An NFS client may wait for its grace period of 20 s.
 LONGEST_PAUSE_SECONDS = {"/mnt/cifs50": 15, "/mnt/cifs51": 15, "/mnt/nfs": 35}
@@ -76,18 +75,15 @@ class Server:
 
 
 @pytest.fixture(scope="module")
-def served(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("planned-stop")
-    with booted(folder / "lab", LabSpec(flavour="full", memory=700, disk=256, ctdb=True, client=True)) as lab:
-        made = Server(pair := Cluster(lab, folder, CHANGES), [Writer(pair, mount) for mount in MOUNTS])
-        made.does("up")
-        made.await_both_serving()
-        for writer in made.writers:
-            lab.run(
-                CLIENT, f"mkdir {writer.mount} && mount {MOUNTS[writer.mount]} {writer.mount}", timeout=300, check=True
-            )
-            writer.start()
-        yield made
+def served(finished):
+    finished.changes = CHANGES
+    made = Server(finished, [Writer(finished, mount) for mount in MOUNTS])
+    made.does("up", "--apply-config")
+    made.await_both_serving()
+    for writer in made.writers:
+        finished.lab.run(CLIENT, f"mount --mkdir {MOUNTS[writer.mount]} {writer.mount}", timeout=300, check=True)
+        writer.start()
+    return made
 
 
 @pytest.fixture

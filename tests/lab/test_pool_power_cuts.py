@@ -131,7 +131,7 @@ def bring_back(lab, name):
     return "repaired by the manual"
 
 
-@pytest.mark.parametrize("spec", SPECS.values(), ids=SPECS)
+@pytest.mark.parametrize("spec", [SPECS["uml"], pytest.param(SPECS["qemu"], marks=pytest.mark.long_run)], ids=SPECS)
 def test_only_a_pool_that_passes_discards_down_fails_its_check(tmp_path, spec):
     failures, within_trim = Counter(), Counter()
     with booted(tmp_path / "lab", spec) as lab:

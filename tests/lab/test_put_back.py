@@ -13,7 +13,7 @@ from fixtures.lab import LabSpec
 from tests.lab.cluster import DISK, N1, N2, Cluster, booted
 from tests.lab.stack_cluster import UNHURRIED
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 
 SPEC = LabSpec(nodes=2, memory=700, disk=128, flavour="full")
 VICTIM, SURVIVOR, MOUNT = N1, N2, "/srv/files"

@@ -7,7 +7,7 @@ from fixtures.lab.layout import BLANK_OFFICE
 from fixtures.lab.system import run
 from tests.lab.cluster import N1, booted
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.long_run, pytest.mark.long, pytest.mark.timeout(3600)]
 SPEC = LabSpec(nodes=1, flavour=BLANK_OFFICE, qemu=True)
 (DISK,) = SPEC.devices()
 

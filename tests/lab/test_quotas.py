@@ -11,23 +11,23 @@ from attrs import evolve
 
 from orchestrator.subjects.versions.paths import format_time
 from tests.lab import working_day_support as day
-from tests.lab.growing_office_support import as_client, office, typed
+from tests.lab.growing_office_support import as_client, typed
+from tests.lab.kinds import in_both_layouts
 from tests.lab.office import until
 from tests.lab.task_pages import type_here
 from tests.lab.versions_support import listed, serving
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [in_both_layouts, pytest.mark.long, pytest.mark.timeout(1800)]
 MIB = 1 << 20
 SHARE_MIB, USER_MIB, TOLERANCE_MIB = 60, 40, 10
 SHARES = '\n[share.home]\nprivate = true\n\n[share.team]\nwrite = ["*"]\n'
 QUOTAS = f'quota = "{SHARE_MIB}M"\n\n[quota]\neach_user = "{USER_MIB}M"\nusers = {{anna = "none"}}\n'
 
 
-@pytest.fixture(scope="module", params=list(day.ADDRESSES))
-def served(request, tmp_path_factory):
-    with office(tmp_path_factory.mktemp("quotas"), request.param) as (pair, writer):
-        yield add_team(pair, request.param)
-        writer.assert_nothing_is_lost(serving(pair))
+@pytest.fixture(scope="module")
+def served(finished, writer):
+    yield add_team(finished, finished.layout)
+    writer.assert_nothing_is_lost(serving(finished))
 
 
 def add_team(pair, layout):

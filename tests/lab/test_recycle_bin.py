@@ -9,22 +9,18 @@ import pytest
 from attrs import evolve
 
 from tests.lab import working_day_support as day
-from tests.lab.growing_office_support import office, typed
+from tests.lab.growing_office_support import typed
+from tests.lab.kinds import in_both_layouts, where_both_serve
 from tests.lab.office import until
 from tests.lab.versions_support import serving
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [where_both_serve, pytest.mark.long, pytest.mark.timeout(1800)]
 TOP = "/srv/files/files"
 
 
-@pytest.fixture(scope="module", params=list(day.ADDRESSES))
-def served(request, tmp_path_factory):
-    with office(tmp_path_factory.mktemp("bin"), request.param) as (pair, _):
-        yield pair, day.Server(day.ADDRESSES[request.param])
-
-
-def test_two_users_get_back_what_no_version_has(served):
-    pair, anna = served
+@in_both_layouts
+def test_two_users_get_back_what_no_version_has(finished):
+    pair, anna = finished, finished.anna
     typed(pair, f"echo {day.PASSWORD} | orchestrate user add --password-stdin bob")
     bob = evolve(anna, user="bob", addresses=anna.addresses[::-1])
     day.smbclient(pair, anna, ["mkdir drafts"])
@@ -39,8 +35,8 @@ def test_two_users_get_back_what_no_version_has(served):
         assert (pair.folder / "back").read_bytes() == (pair.folder / day.local_file(pair, kib)).read_bytes()
 
 
-def test_a_deleted_folder_comes_back_in_its_last_state(served):
-    pair, anna = served
+def test_a_deleted_folder_comes_back_in_its_last_state(finished):
+    pair, anna = finished, finished.anna
     old, new = day.local_file(pair, 1), day.local_file(pair, 2)
     day.smbclient(pair, anna, ["mkdir case", f"put {old} case/same", f"put {old} case/changed"])
     day.take_version(pair)
@@ -53,8 +49,8 @@ def test_a_deleted_folder_comes_back_in_its_last_state(served):
     day.smbclient(pair, anna, [f"put {old} case/later/more"])
 
 
-def test_the_bin_gives_way(served):
-    pair, anna = served
+def test_the_bin_gives_way(finished):
+    pair, anna = finished, finished.anna
     free_mib = int(pair.sh(serving(pair), f"df -m --output=avail {TOP}").split()[1])
     pair.lab.run(serving(pair), f"fallocate -l {free_mib * 7 // 8}M {TOP}/large", check=True)
     day.smbclient(pair, anna, ["del large"])

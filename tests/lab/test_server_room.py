@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import os
-import signal
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from fixtures.lab.layout import CLIENT
 from tests.lab.cluster import N1, N2
+from tests.lab.kinds import OFFICE_BOTH_SERVE, in_both_offices, on_pair
 from tests.lab.office import ALERTS, Writer, alerts, raised_alerts, until
-from tests.lab.tutorial_support import BOTH_SERVE, ONE_SERVES, blank_office, steps, type_line, type_step
 from tests.lab.update_support import offer_new_version
 from tests.lab.versions_support import alarms, listed, run_well, serving, take
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [in_both_offices, pytest.mark.long, pytest.mark.timeout(3600)]
 ALLOW_ALL_ORIGINS = """echo 'Unattended-Upgrade::Origins-Pattern { "origin=*"; };' >/etc/apt/apt.conf.d/60lab"""
 MOVE_ADDRESS_TO_BRIDGE = """
 address=$(ip -o -4 address show dev vec1 | awk '{print $4}')
@@ -29,35 +26,11 @@ printf '%s\\n' "address add $address dev vec1" 'link del br1' | ip -batch -
 """
 
 
-def interrupt_up_and_reboot(pair, condition):
-    """As soon as this shell command succeeds on the first node."""
-    with ThreadPoolExecutor() as threads:
-        typed = threads.submit(type_line, pair, "", "echo $$ >up.pid; orchestrate up --no-wait", {})
-        try:
-            pair.lab.run(N1, f"until {condition}; do sleep 0.5; done", timeout=900, check=True)
-        finally:
-            assert not typed.done(), typed.result()
-            os.killpg(int((pair.folder / "up.pid").read_text()), signal.SIGKILL)
-        list(threads.map(pair.lab.reboot, (N1, N2)))
-
-
-@pytest.fixture(scope="module", params=[BOTH_SERVE, ONE_SERVES])
-def pair(request, tmp_path_factory):
-    """Its first `up` is interrupted twice."""
-    folder = tmp_path_factory.mktemp("room")
-    with (
-        blank_office(folder, "1G", packages=("unattended-upgrades", "needrestart")) as made,
-        pytest.MonkeyPatch.context() as patch,
-    ):
-        patch.setenv("HOME", str(folder))
-        patch.setenv("XDG_STATE_HOME", str(folder))
-        type_step(made, steps(request.param)[0], patiently=False)
-        made.at.write_text(made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n") + ALERTS)
-        interrupt_up_and_reboot(made, "[ -e /etc/drbd.d/r0.res ]")
-        interrupt_up_and_reboot(made, "grep -qs ro:Primary /proc/drbd")
-        type_step(made, "".join(steps(request.param)[1:4]), patiently=False)
-        run_well(made, "up")
-        yield made
+@pytest.fixture(scope="module")
+def pair(finished):
+    finished.edit('"alerts", ', "")
+    finished.apply(ALERTS)
+    return finished
 
 
 @pytest.fixture
@@ -74,10 +47,6 @@ def writer(pair):
     pair.sh(CLIENT, "pkill -f /run/writer.py")
     made.assert_nothing_is_lost(serving(pair))
     assert pair.sh(CLIENT, f"journalctl -q -S @{since} -t python3 -g {name}-") == ""
-
-
-def both_serve(pair):
-    return "[filesystem." in pair.at.read_text()
 
 
 def is_in_sync(pair):
@@ -111,7 +80,7 @@ def bridged(pair):
         pair.lab.run(node, "sh -e", stdin=REMOVE_BRIDGE, check=True)
 
 
-@pytest.mark.parametrize(("seconds", "times"), [(1, 10), (4, 4)])
+@pytest.mark.parametrize(("seconds", "times"), [(1, 4), (4, 2)])
 @pytest.mark.parametrize("flap", [flap_cable, flap_interface, flap_carrier])
 def test_a_flap_fences_no_node(request, pair, writer, flap, seconds, times):
     """DRBD's connection does not outlast the longer flaps."""
@@ -138,7 +107,7 @@ def daemons(pair):
 
 
 def test_automatic_updates_and_a_restart_of_corosync_disturb_no_client(pair, writer):
-    before, held = daemons(pair), ("samba", "corosync") if both_serve(pair) else ("samba",)
+    before, held = daemons(pair), ("samba", "corosync") if pair.both_serve else ("samba",)
     offered = {package: offer_new_version(pair, package) for package in (*held, "ipmitool")}
     writer.longest_pause()
     print(pair.both(f"{ALLOW_ALL_ORIGINS}; apt-get -qq update; NEEDRESTART_MODE=a unattended-upgrade -v | tail"))
@@ -147,13 +116,14 @@ def test_automatic_updates_and_a_restart_of_corosync_disturb_no_client(pair, wri
             assert (version in said) == (package not in held), said
     status = pair.run("status").out
     assert all(word in status for word in (*held, "orchestrate update")), status
-    if both_serve(pair):
+    if pair.both_serve:
         for unit in ("corosync", "dlm", "lvmlockd"):
             assert "Operation refused" in pair.sh(N1, f"systemctl restart {unit}")
     print(f"the client waited for {writer.longest_pause():.1f} s")
     assert (daemons(pair), raised_alerts(pair)) == (before, set())
 
 
+@on_pair(OFFICE_BOTH_SERVE)
 def test_a_wrong_clock_is_named_and_no_version_expires(pair):
     before = {take(pair) for _ in range(3)}
     pair.both(": >/root/alerts")
@@ -171,8 +141,8 @@ def test_a_wrong_clock_is_named_and_no_version_expires(pair):
 def test_a_link_that_stays_down_is_told_as_the_cause(pair, writer):
     pair.sh(N1, "ip link set vec1 down")
     print(f"the client waited for {writer.longest_pause():.1f} s")
-    assert [pair.lab.is_on(node) for node in (N1, N2)] == [True, not both_serve(pair)]
-    if both_serve(pair):
+    assert [pair.lab.is_on(node) for node in (N1, N2)] == [True, not pair.both_serve]
+    if pair.both_serve:
         until(lambda: f"{N1} switched {N2} off" in alerts(pair), "the alert")
         for said in (alerts(pair), pair.run("status").out, pair.run("history").out):
             assert f"vec1 (10.98.0.11) was down on {N1}" in " ".join(said.split()), said

@@ -11,13 +11,19 @@ import re
 
 import pytest
 
-from tests.lab.cluster import N1, N2
+from tests.lab.cluster import N1, N2, booted
 from tests.lab.killed import killed_and_again
-from tests.lab.stack_cluster import DEVICE, MOUNT, NAME, ONCE, SMALL_FILES, WATCHER, StackCluster
+from tests.lab.stack_cluster import DEVICE, MOUNT, NAME, ONCE, SMALL_FILES, SPEC, WATCHER, StackCluster
 
 pytestmark = pytest.mark.timeout(1500)
 KILLS = int(os.environ.get("STACK_KILLS", "1"))
 """How often `up` is killed."""
+
+
+@pytest.fixture
+def blank(tmp_path):
+    with booted(tmp_path / "lab", SPEC) as lab:
+        yield StackCluster(lab, tmp_path)
 
 
 def test_blank_disks_to_shares_and_then_silence(blank: StackCluster) -> None:

@@ -8,7 +8,7 @@ from tests.lab.cluster import N1, N2, booted
 from tests.lab.long_copy_support import with_rate
 from tests.lab.stack_cluster import SPEC, StackCluster
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
 
 class CopyingCluster(StackCluster):

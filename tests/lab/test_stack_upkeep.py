@@ -120,7 +120,7 @@ CLOSED = (
 """Only this machine and the management network are let in."""
 
 
-@pytest.mark.packet_filter
+@pytest.mark.release_kernel
 def test_a_closed_firewall_is_opened_for_the_other_node_alone(serving: StackCluster) -> None:
     assert serving.run("down").code == 0
     serving.both(CLOSED)

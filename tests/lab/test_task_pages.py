@@ -11,19 +11,19 @@ from fixtures.lab.layout import CLIENT
 from fixtures.torture.versioned_server import BACKUP, START_REPOSITORY
 from tests.lab import working_day_support as day
 from tests.lab.cluster import DISK, N1, N2
-from tests.lab.growing_office_support import blank_disk, office, typed, write_key
+from tests.lab.growing_office_support import blank_disk, typed, write_key
+from tests.lab.kinds import where_both_serve
 from tests.lab.office import until
 from tests.lab.ransomware_support import HOLD, incidents, mount_as_bob, office_work
 from tests.lab.task_pages import assert_prints, assert_shown_output, shown_blocks, toml_of, type_here
 from tests.lab.versions_support import serving
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [where_both_serve, pytest.mark.long, pytest.mark.timeout(1800)]
 
 
-@pytest.fixture(scope="module")
-def pair(tmp_path_factory):
-    with office(tmp_path_factory.mktemp("pages"), day.BOTH_SERVE) as (made, _):
-        yield made
+@pytest.fixture
+def pair(finished, writer):
+    return finished
 
 
 def on_client(pair, script, stdin=None):

@@ -9,7 +9,7 @@ from fixtures.lab import LabError
 from tests.lab.cluster import N1, N2
 from tests.lab.three_nodes import ALL, N3, Three
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long_run, pytest.mark.long]
 
 
 @pytest.fixture

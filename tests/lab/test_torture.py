@@ -12,7 +12,7 @@ from fixtures.lab import LabError
 from fixtures.torture.rounds import Round, play
 
 
-@pytest.mark.full
+@pytest.mark.long_run
 @pytest.mark.timeout(2400)
 @pytest.mark.parametrize(
     "plan",

@@ -14,7 +14,6 @@ from tests.lab.both_serve_support import (
 from tests.lab.cluster import N1, N2
 from tests.lab.office import until
 from tests.lab.tutorial_support import blank_office, held_addresses, type_step
-from tests.lab.update_support import update_while_a_client_writes
 
 pytestmark = pytest.mark.timeout(2400)
 
@@ -42,10 +41,3 @@ def test_the_rest_of_the_page_with_a_move_a_power_cut_and_the_return(pair):
     type_step(pair, PAGE[6], patiently=True)
     assert is_spread(pair)
     assert [pair.lab.boots(node) for node in (N1, N2)] == boots
-
-
-def test_a_month_of_updates(pair):
-    pair.lab.up()
-    until(lambda: is_spread(pair), "each node has an address")
-    update_while_a_client_writes(pair)
-    assert is_spread(pair)

@@ -21,7 +21,7 @@ from tests.lab.cluster import booted
 from tests.tutorial.page import PAGE, Typed, blocks, same, written
 from tests.tutorial.session import ROOT, SEED
 
-pytestmark = [pytest.mark.long, pytest.mark.packet_filter, pytest.mark.timeout(3000)]
+pytestmark = [pytest.mark.long, pytest.mark.release_kernel, pytest.mark.timeout(3000)]
 SPEC = LabSpec(nodes=2, memory=400, disk=1100, flavour="sysv")
 OWN_WORDS = ("create-md", "/proc/drbd")
 """Commands that print what DRBD 8.3 says."""

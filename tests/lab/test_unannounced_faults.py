@@ -13,10 +13,10 @@ from attrs import frozen
 from fixtures.lab.notes import ADDRESS
 from fixtures.lab.system import wait_until
 from tests.bench.shares_pairs import MOUNT
-from tests.bench.watching import THIS, healthy_pair
 from tests.lab.cluster import N1, N2
+from tests.lab.kinds import where_one_serves
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [where_one_serves, pytest.mark.long, pytest.mark.timeout(900)]
 SCRIPT = """exec 9<> <(:)
 read -r -t 8 -u 9; echo $EPOCHREALTIME
 {do}
@@ -40,7 +40,7 @@ class Fault:
 
 
 FAULTS = {
-    "fencing-off": Fault("drbdsetup disk-options 1 --fencing=dont-care", "drbdadm adjust r0", 15),
+    "fencing-off": Fault("drbdsetup disk-options 0 --fencing=dont-care", "drbdadm adjust r0", 15),
     "full": Fault(f"fallocate -l 1G {MOUNT}/large; cat /dev/zero >>{MOUNT}/large", f"rm {MOUNT}/large", 20),
     "frozen": Fault(f"fsfreeze -f {MOUNT}", f"fsfreeze -u {MOUNT}", 85),
     "shut-down": Fault(SHUT_DOWN, "", 15),
@@ -50,12 +50,6 @@ FAULTS = {
     "helper-off": Fault(f"printf /bin/true >{HELPER}", f"printf /sbin/drbdadm >{HELPER}", 90, on_standby=True),
     "folder-closed": Fault("chmod 700 /srv", "chmod 755 /srv", 90, on_standby=True),
 }
-
-
-@pytest.fixture(scope="module")
-def file_server(tmp_path_factory):
-    with healthy_pair("service", THIS, tmp_path_factory.mktemp("faults") / "pair") as pair:
-        yield pair
 
 
 def alarms_since(pair, at):
@@ -75,12 +69,12 @@ def first_alarm(pair, fault):
         (at, code), *_ = alarms_since(pair, began) or pytest.fail(f"no alarm within {fault.seconds} s")
     finally:
         pair.sh(node, fault.undo)
-        assert wait_until(lambda: pair.whole() and pair.ready(), 300, 5), pair.run("status").out
+        assert wait_until(pair.is_at_rest, 300, 5), pair.run("status").out
     return at - began, code
 
 
 @pytest.mark.parametrize("name", FAULTS)
-def test_it_raises_an_alarm(file_server, name):
-    seconds, code = first_alarm(file_server, FAULTS[name])
+def test_it_raises_an_alarm(finished, name):
+    seconds, code = first_alarm(finished, FAULTS[name])
     print(f"\n{name}: {code} after {seconds:.1f} s")
     assert seconds <= FAULTS[name].seconds

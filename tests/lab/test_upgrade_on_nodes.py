@@ -18,7 +18,7 @@ from tests.lab.service_events import other
 from tests.lab.smb_client import writing_to
 from tests.lab.witness_support import WitnessedPair
 
-pytestmark = [pytest.mark.full, pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 
 RELEASE = "ea0f659c"
 RIGHTS = f"cd /srv/files/{SHARE} && stat -c '%u %g %a' old old/name && getfattr -d -m 'acl|ACL' old old/name"

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT
-from tests.lab.cluster import DISK, N1, N2, booted
+from tests.lab.cluster import DISK, N1, N2
+from tests.lab.kinds import CTDB, on_pair
 from tests.lab.service_pair import FAIL_DISK, MEND_DISK
-from tests.lab.stack_cluster import MOUNT, NAME, UNHURRIED, StackCluster
+from tests.lab.stack_cluster import MOUNT, NAME, UNHURRIED
 from tests.lab.task_page import following
 from tests.support.new_samba import NEW_SAMBA
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
+pytestmark = [on_pair(CTDB), pytest.mark.long, pytest.mark.timeout(2400)]
 
 ADDRESSES = ("10.99.0.50", "10.99.0.51")
 WRITER = f"""
@@ -25,18 +25,13 @@ done >>/run/confirmed.$1 2>>/run/errors </dev/null &
 
 
 @pytest.fixture(scope="module")
-def nodes(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("pair")
-    with booted(folder / "lab", LabSpec(disk=256, flavour="full", ctdb=True, client=True)) as lab:
-        made = StackCluster(
-            lab,
-            folder,
-            UNHURRIED | {"[samba]": "[supervise]\nwithout = ['alerts', 'backup']\non_nodes = true\n\n[samba]"},
-        )
-        made.up("-q")
-        for address in ADDRESSES:
-            assert made.sh(CLIENT, f"set -- {address}\n{WRITER}") == ""
-        yield made
+def nodes(finished):
+    supervise = "[supervise]\nwithout = ['alerts', 'backup']\non_nodes = true\n"
+    finished.changes = UNHURRIED | {"[samba]": f"{supervise}\n[samba]"}
+    finished.up("-q", "--apply-config")
+    for address in ADDRESSES:
+        assert finished.sh(CLIENT, f"set -- {address}\n{WRITER}") == ""
+    return finished
 
 
 def clients_write(nodes):

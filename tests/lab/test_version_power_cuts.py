@@ -4,28 +4,26 @@ from __future__ import annotations
 
 import pytest
 
-from fixtures.clients.crowd import SHARE
 from fixtures.lab.layout import CLIENT
 from fixtures.torture.versioned_server import SUSPENDED
 from orchestrator.subjects.versions.paths import format_time
 from orchestrator.subjects.versions.places import version_folder
-from tests.bench.shares_pairs import MOUNT, DescribedGfs2, DescribedPair
-from tests.lab.cluster import DISK, N1, N2
+from tests.bench.shares_pairs import MOUNT
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import in_both_layouts
 from tests.lab.office import until
 from tests.lab.power_cut_support import (
     FAILED,
     WAIT,
     held_command,
-    pair_on_own_volumes,
     start_writer,
     switch_on_and_wait,
 )
 from tests.lab.service_events import other
 from tests.lab.versions_support import listed, run_well, take
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [in_both_layouts, pytest.mark.long, pytest.mark.timeout(3600)]
 
-THIN_VOLUME = f"vgcreate -q pair {DISK} && lvcreate -q -y -L 950M -V 750M -T pair/pool -n r0"
 WAITING_PROGRAMS = {
     # the snapshot is there, and the file system is still frozen
     "lvcreate": f'/usr/sbin/lvcreate "$@" || exit; {WAIT}',
@@ -38,17 +36,14 @@ WAITING_PROGRAMS = {
 }
 
 
-@pytest.fixture(params=[DescribedPair, DescribedGfs2])
-def pair(request, tmp_path):
-    with pair_on_own_volumes(request.param, tmp_path, THIN_VOLUME) as made:
-        made.at.write_text(f"{made.at.read_text()}\n[versions]\nevery_hours = 0\n")
-        made.up("--apply-config", timeout=900)
-        until(lambda: made.whole() and made.ready(), "the pair is ready")
-        yield made
+@pytest.fixture
+def pair(own_copy):
+    run_well(own_copy, "versions", "delete", "--all", "--yes")
+    return own_copy
 
 
 def checksum(pair, node, top=MOUNT):
-    return pair.lab.run(node, f"md5sum <{top}/{SHARE}/large", check=True, timeout=300).stdout
+    return pair.lab.run(node, f"md5sum <{top}/files/large", check=True, timeout=300).stdout
 
 
 def cut_power_at(pair, writer, program, *words, node="", codes=FAILED):
@@ -66,7 +61,7 @@ def cut_power_at(pair, writer, program, *words, node="", codes=FAILED):
 def test_the_power_is_cut_at_each_step(pair):
     writer = start_writer(pair)
     wanted, at = checksum(pair, pair.serving()), take(pair)
-    both_serve = isinstance(pair, DescribedGfs2)
+    both_serve = pair.both_serve
 
     cut_power_at(pair, writer, "lvcreate", "take", node=N1 if both_serve else "")  # the first one freezes
     until(lambda: listed(pair) == {at: [N1, N2]}, "only the confirmed version is listed")
@@ -80,7 +75,7 @@ def test_the_power_is_cut_at_each_step(pair):
     pair.lab.run(CLIENT, "dd if=/dev/zero of=/mnt/large bs=1M count=20 conv=notrunc,fsync", check=True, timeout=300)
     damaged = checksum(pair, pair.serving())
     assert damaged != wanted
-    restore = ("restore", f"{SHARE}/large", "--at", format_time(at), "--yes")
+    restore = ("restore", "files/large", "--at", format_time(at), "--yes")
     cut_power_at(pair, writer, "sync", *restore, node=other(lost) if both_serve else "")  # it has most versions
     before_restore = max(listed(pair))
     until(lambda: listed(pair)[before_restore] == listed(pair)[at] == [N1, N2], "both nodes have their versions")

@@ -10,10 +10,9 @@ from contextlib import contextmanager
 import pytest
 
 from fixtures.lab.layout import CLIENT
-from orchestrator.subjects.versions.paths import format_time
 from tests.lab.cluster import N1, N2
+from tests.lab.kinds import in_both_layouts, where_both_serve
 from tests.lab.office import until
-from tests.lab.tutorial_support import BOTH_SERVE, ONE_SERVES, blank_office, steps, type_step
 from tests.lab.versions_support import (
     STOPPED,
     alarms,
@@ -34,7 +33,7 @@ from tests.lab.versions_support import (
     until_stopped,
 )
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [where_both_serve, pytest.mark.long, pytest.mark.timeout(3600)]
 POOL = "$(dmsetup ls | grep -o '^pair-.*-tpool')"
 SLOW_LVCREATE = """printf '#!/bin/sh\\n%s\\n' '{}' >/usr/local/sbin/lvcreate; chmod +x /usr/local/sbin/lvcreate"""
 
@@ -44,19 +43,12 @@ def rewrite_round():
     """Repeats a test on the same pair."""
 
 
-@pytest.fixture(scope="module", params=[ONE_SERVES, BOTH_SERVE])
-def pair(request, tmp_path_factory):
-    with blank_office(tmp_path_factory.mktemp("versions"), "1G") as made, pytest.MonkeyPatch.context() as patch:
-        patch.setenv("HOME", str(made.folder))
-        patch.setenv("XDG_STATE_HOME", str(made.folder))
-        type_step(made, steps(request.param)[0], patiently=False)
-        made.at.write_text(
-            made.at.read_text().replace("[versions]\n", '[versions]\nevery_hours = 0\nwhen_full = "stop-writes"\n')
-        )
-        type_step(made, "".join(steps(request.param)[1:4]), patiently=False)
-        run_well(made, "up")
-        fill(made)
-        yield made
+@pytest.fixture(scope="module")
+def pair(finished):
+    finished.edit("[versions]\n", '[versions]\nwhen_full = "stop-writes"\n')
+    finished.apply()
+    fill(finished)
+    return finished
 
 
 def until_whole(pair):
@@ -106,6 +98,7 @@ def test_no_client_changes_a_version_or_reaches_the_passwords(pair):
     assert len(run_well(pair, "versions", "list", "files/letter").splitlines()) >= 2
 
 
+@in_both_layouts
 def test_a_user_gets_files_back_before_and_after_a_power_cut(pair):
     at = overwrite_and_delete_after_a_version(pair)
     lost, left = (N1, N2) if "10.99.0.50/" in pair.sh(N1, "ip -o address") else (N2, N1)
@@ -145,16 +138,6 @@ def test_a_restore_whose_node_loses_power_is_named_until_it_is_complete(pair):
     pair.sh(serving(pair), f"rm -r {folder}")
 
 
-def test_a_restore_can_be_undone(pair):
-    pair.sh(CLIENT, "echo first >/mnt/letter; sync")
-    at = take(pair)
-    pair.sh(CLIENT, "echo second >/mnt/letter; sync")
-    for wanted in ("first", "second"):
-        print(run_well(pair, "versions", "restore", "files/letter", "--at", format_time(at), "--yes"))
-        assert pair.sh(serving(pair), "cat /srv/files/files/letter") == f"{wanted}\n"
-        at = max(listed(pair))
-
-
 @pytest.mark.usefixtures("rewrite_round")
 def test_a_mass_rewrite_is_stopped_and_a_supervisor_raises_the_alarm(pair):
     wanted, at = describe_files(pair), only_version(pair)
@@ -167,6 +150,7 @@ def test_a_mass_rewrite_is_stopped_and_a_supervisor_raises_the_alarm(pair):
     assert_disks_are_attached(pair)
 
 
+@in_both_layouts
 @pytest.mark.usefixtures("rewrite_round")
 def test_a_mass_rewrite_is_stopped_without_a_supervisor_also_after_a_power_cut(pair):
     wanted, at = describe_files(pair), only_version(pair)
@@ -268,23 +252,6 @@ def test_nothing_stays_frozen_or_suspended_if_a_take_is_killed(pair):
     assert listed(pair) == before | ({taken["at"]: [N1]} if taken else {})
 
 
-def test_the_power_of_the_freezing_node_is_cut_during_a_take(pair):
-    before, lost = listed(pair), serving(pair)
-    left = N2 if lost == N1 else N1
-    pair.sh(left, SLOW_LVCREATE.format('/usr/sbin/lvcreate "$@"; : >/run/taken; sleep 5'))
-    with pair.start("versions", "take") as taking:
-        until(lambda: "taken" in pair.sh(left, "ls /run"), "the snapshot is there", pause_seconds=0.2)
-        pair.lab.power_off(lost)
-        taking.communicate(timeout=900)
-    pair.sh(left, "rm /usr/local/sbin/lvcreate /run/taken")
-    assert taking.returncode == 4
-    until(lambda: can_write(pair), "the client writes again")
-    pair.lab.power_on(lost)
-    until_whole(pair)
-    until(lambda: listed(pair) == before, "the earlier versions are back")
-    until(lambda: "_new" not in "".join(pair.both("lvs").values()), "the unfinished snapshots are removed")
-
-
 @pytest.mark.parametrize(
     ("fault", "logged"), [("exit 64", "0 logical volume(s)"), ("kill -9 $PPID $$", "KILL")], ids=["error", "killed"]
 )
@@ -310,6 +277,7 @@ def advised(pair):
     return (pair.run("status", "--json").json()["advice"] or {}).get("argv") or []
 
 
+@in_both_layouts
 def test_the_way_back_from_pools_that_ran_full_without_their_guards(pair):
     wanted = describe_files(pair)
     only_version(pair)

@@ -4,40 +4,26 @@ from __future__ import annotations
 
 import pytest
 
-from fixtures.lab import LabSpec
-from fixtures.lab.layout import CLIENT, parse_size
-from tests.lab.cluster import N1, N2, booted
-from tests.lab.office import keep_logs, until
+from fixtures.lab.layout import CLIENT
+from tests.lab.cluster import N1, N2
+from tests.lab.kinds import in_both_layouts, where_both_serve
+from tests.lab.office import until
 from tests.lab.ransomware_support import assert_no_node_has_lost_its_disk, documents, incidents, office_work
 from tests.lab.versions_support import alarms, listed, run_well, serving, take
-from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, describe_pair
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2400)]
+pytestmark = [in_both_layouts, pytest.mark.long, pytest.mark.timeout(2400)]
 WRITE = "date | dd of=/mnt/probe conv=fsync status=none && echo written"
 
 
 TOP = "/srv/files/unix"
 
 
-@pytest.fixture(scope="module", params=[BOTH_SERVE, ONE_SERVES])
-def pair(request, tmp_path_factory):
-    folder, spec = (
-        tmp_path_factory.mktemp("nfs"),
-        LabSpec(flavour="full", disk=parse_size("1G"), memory=700, client=True),
-    )
-    with booted(folder / "lab", spec) as lab, pytest.MonkeyPatch.context() as patch:
-        patch.setenv("XDG_STATE_HOME", str(folder))
-        made = describe_pair(lab, folder, request.param)
-        patch.setenv("HOME", str(folder))
-        written = made.at.read_text().replace("[versions]\n", "[versions]\nevery_hours = 0\n")
-        made.at.write_text(f'{written}\n[export.unix]\nwrite = ["10.99.0.40"]\n')
-        try:
-            run_well(made, "up")
-            lab.run(CLIENT, f"mount -t nfs 10.99.0.50:{TOP} /mnt", check=True, timeout=300)
-            office_work(made, serving(made), "documents", f"{TOP}/documents", "200")
-            yield made
-        finally:
-            keep_logs(made)
+@pytest.fixture(scope="module")
+def pair(finished):
+    finished.apply('\n[export.unix]\nwrite = ["10.99.0.40"]\n')
+    finished.lab.run(CLIENT, f"umount /mnt && mount -t nfs 10.99.0.50:{TOP} /mnt", check=True, timeout=300)
+    office_work(finished, serving(finished), "documents", f"{TOP}/documents", "200")
+    return finished
 
 
 def open_to_all(pair, folder):
@@ -46,6 +32,7 @@ def open_to_all(pair, folder):
     pair.lab.run(serving(pair), script, check=True)
 
 
+@where_both_serve
 def test_the_next_version_shows_the_damage(pair):
     open_to_all(pair, "documents")
     wanted, at = documents(pair, f"{TOP}/documents"), take(pair)

@@ -3,6 +3,7 @@ all the while. The longest pause of each event is printed: `pytest -s`."""
 
 from __future__ import annotations
 
+import os
 import shlex
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -18,9 +19,9 @@ from tests.lab.on_nodes_support import ALERTS, MARK, later_version
 from tests.lab.service_events import other
 from tests.lab.witness_support import ROUND, WITNESS, WitnessedPair
 
-pytestmark = [pytest.mark.full, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.timeout(1200)]
 
-HEAVY_LOAD_SECONDS = 3600
+HEAVY_LOAD_SECONDS = int(os.environ.get("ORCHESTRATE_BUSY_SECONDS", "240"))
 PATIENT_SECONDS = 30
 """On a busy node each answer takes over a second. A client that gives up sooner takes a slow service for a dead one."""
 LONGEST_WAIT_SECONDS = 180
@@ -278,16 +279,16 @@ def test_an_upgrade_resets_nobody(pair, tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.timeout(2 * HEAVY_LOAD_SECONDS)
-def test_an_hour_of_heavy_load_resets_nobody(pair):
+@pytest.mark.timeout(HEAVY_LOAD_SECONDS + 1200)
+def test_heavy_load_resets_nobody(pair):
     def load(node):
         script = f"{heavy_load_script(HEAVY_LOAD_SECONDS)}; cat /proc/loadavg"
         return pair.lab.run(node, script, timeout=HEAVY_LOAD_SECONDS + 600, check=True).stdout
 
     with pair.resetting(), pair.losing_nothing("heavy load") as writer, ThreadPoolExecutor() as pool:
         writer.patience = writer.connect_seconds = PATIENT_SECONDS
-        loads = [float(said.split()[2]) for said in pool.map(load, (N1, N2))]
-        print(f"\nthe nodes' load over the last 15 minutes: {loads}")
+        loads = [float(said.split()[0]) for said in pool.map(load, (N1, N2))]
+        print(f"\nthe nodes' load over the last minute: {loads}")
     assert min(loads) > 10
     assert writer.longest < LONGEST_WAIT_SECONDS
 

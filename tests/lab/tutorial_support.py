@@ -3,12 +3,10 @@ the disk and the BMCs are those of the lab."""
 
 from __future__ import annotations
 
-import os
 import re
 import subprocess
 import time
 from contextlib import contextmanager
-from unittest import mock
 
 from fixtures.lab import LabSpec
 from fixtures.lab.layout import CLIENT, parse_size
@@ -33,6 +31,7 @@ SUDO_WORD = "his-word"
 ONLY_FOR_THE_LAB = "owner ALL=(root) NOPASSWD: /usr/bin/env"
 FROM_A_PASSWORD_STORE = {PASSWORD_COMMAND: f"echo {SUDO_WORD}"}
 """For the commands that a test types without a terminal."""
+UPDATERS = ("unattended-upgrades", "needrestart")
 SOMETHING_TO_DO = 10
 LINK_MBIT = 300
 """With more, the copy takes all of a node's one processor."""
@@ -85,21 +84,21 @@ def steps(page=ONE_SERVES):
     return re.split(r"^## ", manual_text(page), flags=re.MULTILINE)[1:]
 
 
-def prepare_blank_office(pair):
+def prepare_blank_servers(pair):
     """What the tutorials take for granted: a login, a sudo that asks, and a client that can mount."""
     install = "apt-get update && apt-get install -y --no-install-recommends cifs-utils"
     pair.lab.run(CLIENT, install, timeout=600, check=True)
     pair.both(f"echo owner:{SUDO_WORD} | chpasswd; echo '{ONLY_FOR_THE_LAB}' >/etc/sudoers.d/owner; sync")
-    pair.lab.limit(LINK_MBIT)
-    write_ssh_config(pair.lab, pair.folder, "10.99.0.11", "10.99.0.12")
 
 
 @contextmanager
 def blank_office(folder, disk, **more):
     spec = LabSpec(flavour="office-blank", disk=parse_size(disk), used=True, client=True, **more)
-    with booted(folder / "lab", spec) as lab, mock.patch.dict(os.environ, FROM_A_PASSWORD_STORE):
-        made = Cluster(lab, folder, at=folder / "cluster.toml")
-        prepare_blank_office(made)
+    with booted(folder / "lab", spec) as lab:
+        made = Cluster(lab, folder, at=folder / "cluster.toml", is_at_home=True, environment=FROM_A_PASSWORD_STORE)
+        write_ssh_config(lab, folder, "10.99.0.11", "10.99.0.12")
+        lab.limit(LINK_MBIT)
+        prepare_blank_servers(made)
         try:
             yield made
         finally:

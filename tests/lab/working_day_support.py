@@ -86,12 +86,16 @@ def type_and_succeed(pair: Cluster, line: str) -> str:
 def describe_pair(lab: Lab, folder: Path, layout: str, disk: str = DISK) -> Cluster:
     pair = Cluster(lab, folder, at=folder / "cluster.toml", is_at_home=True)
     write_ssh_config(lab, folder, "10.99.0.11", "10.99.0.12")
+    type_init(pair, layout, disk)
+    return pair
+
+
+def type_init(pair: Cluster, layout: str, disk: str = DISK) -> None:
     addresses = " ".join(f"--address {one}" for one in ADDRESSES[layout])
     bmcs = "--bmc 10.99.0.1:6231 --bmc 10.99.0.1:6232 --bmc-user admin --password-stdin"
     options = f"--{layout} --disk {disk} {addresses} {bmcs} --alerts nowhere --backup-to nowhere"
     type_and_succeed(pair, f"echo lab | orchestrate init {options} 10.99.0.11 10.99.0.12")
     pair.accept_any_kernel()
-    return pair
 
 
 def start_pair(pair: Cluster) -> str:
@@ -165,7 +169,10 @@ def cost_of(pair: Cluster, server: Server, work: Callable[[], object]) -> Cost:
 
 
 def assert_few_flushes(pair: Cluster, *, per_small_file: float, per_mib: float) -> None:
-    """The lowest of three counts is taken, because a version that falls into one adds flushes of its own."""
+    """The lowest of three counts is taken, because a version that falls into one adds flushes of its own. A disk that
+    writes through gets no flushes, so the caches are on meanwhile."""
+    switch = f"/sys/block/{Path(DISK).name}/queue/write_cache"
+    pair.both(f"cat {switch} >/run/write-cache; echo write back >{switch}")
     server, counts = Server(ADDRESSES[ONE_SERVES]), {}
     loads = {
         "a small file": (10, [f"put {local_file(pair, 4)} counted/{number}" for number in range(10)]),
@@ -177,6 +184,7 @@ def assert_few_flushes(pair: Cluster, *, per_small_file: float, per_mib: float) 
             flushes = cost_of(pair, server, partial(smbclient, pair, server, commands)).flushes / units
             counts[name] = min(flushes, counts.get(name, flushes))
         smbclient(pair, server, ["deltree counted"])
+    pair.both(f"cat /run/write-cache >{switch}")
     print("flushes:", counts)
     assert 1 <= counts["a small file"] <= per_small_file, counts
     assert 0 < counts["a MiB"] <= per_mib, counts

@@ -1,9 +1,10 @@
-"""`make test`, `make test-all` and `make release-check`. Exit 0: all has passed. 1: something has failed. 130: stopped."""
+"""`make test`, `test-all`, `lab-test` and `release-check`. Exit 0: all has passed. 1: a job has failed. 130: stopped."""
 
 from __future__ import annotations
 
 import os
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Sequence
@@ -13,13 +14,14 @@ from typing import TypeVar
 
 import click
 
-from fixtures.lab import kernel, unstable_kernel
+from fixtures.lab import kernel
 from orchestrator.commit import source_commit
-from tests.tiers import fast_kernel
+from tests.tiers import affected, durations, fast_kernel
 from tests.tiers.choice import ROOT, TEST, TEST_ALL
 from tests.tiers.jobs import (
     KERNELS,
     LINT,
+    LONG_RUNS,
     NO_KERNELS,
     PARTS,
     SEEDS,
@@ -29,6 +31,7 @@ from tests.tiers.jobs import (
     collect,
     is_chosen,
     jobs_of,
+    jobs_on_kernels,
     release_jobs,
 )
 from tests.tiers.record import Record, fingerprint
@@ -41,7 +44,11 @@ MOST_PROCESSES = 8
 """Some tests start containers and browsers, which take memory."""
 FAILED, STOPPED = 1, 130
 
-only_option = click.option("--only", default="", metavar="WORD,...", help=f"{', '.join(PARTS)}, folders or files.")
+only_option = click.option(
+    "--only", default="", metavar="WORD,...", help=f"{', '.join(PARTS)}, folders, files or jobs."
+)
+labs_option = click.option("--labs", type=click.IntRange(1), default=2, help="Labs side by side.")
+show_option = click.option("--show", is_flag=True, help="Run nothing, and say what has failed and what is left.")
 pytest_arguments = click.argument("arguments", nargs=-1)
 
 
@@ -49,6 +56,11 @@ def jobs_option(default: int) -> Callable[[Command], Command]:
     """The option --jobs."""
     most = min(default, MOST_PROCESSES)
     return click.option("--jobs", "at_once", type=click.IntRange(1), default=most, help="Processes without kernels.")
+
+
+def state_option(name: str) -> Callable[[Command], Command]:
+    """The option --state."""
+    return click.option("--state", type=click.Path(path_type=Path), default=RUNS / name, help="Keeps the results.")
 
 
 @click.group()
@@ -66,7 +78,7 @@ def short_tier(only: str, at_once: int, arguments: tuple[str, ...]) -> None:
     began, runner = time.monotonic(), _stoppable(Runner(RUNS / TEST))
     with ThreadPoolExecutor(at_once) as pool:
         running = [pool.submit(runner.run, LINT)] if is_chosen(LINT, _words(only)) else []
-        jobs = _chosen([LINT, *_collected(TEST, arguments)], only)
+        jobs = _chosen([LINT, *_jobs_of_tier(TEST, arguments)], only)
         if _part(jobs, KERNELS):
             _choose_kernel()
         idle = [job for job in jobs if job.in_idle_time]
@@ -82,33 +94,63 @@ def short_tier(only: str, at_once: int, arguments: tuple[str, ...]) -> None:
 @main.command(TEST_ALL)
 @only_option
 @jobs_option(CORES)
-@click.option("--labs", type=click.IntRange(1), default=1, help="Labs side by side. Each needs two cores.")
-@click.option("--state", type=click.Path(path_type=Path), default=RUNS / "test-all.jsonl", help="Keeps the results.")
-@click.option("--show", is_flag=True, help="Run nothing, and say what has failed and what is left.")
+@labs_option
+@state_option("test-all.jsonl")
+@show_option
 @pytest_arguments
 def long_tier(only: str, at_once: int, labs: int, state: Path, show: bool, arguments: tuple[str, ...]) -> None:
     """All other tests, and the simulator's seeds. It goes on where the last run with the same files has ended."""
-    state.parent.mkdir(parents=True, exist_ok=True)
-    record = Record(state, fingerprint(ROOT, arguments))
-    if record.is_of_other_trees():
-        click.echo(f"The results in {state} do not count, because the project's files or PYTEST_ARGS have changed.")
-    every_job = [*_collected(TEST_ALL, arguments), SEEDS]
+    record = _record(state, arguments)
+    every_job = [*_jobs_of_tier(TEST_ALL, arguments), SEEDS]
     jobs = _chosen(every_job, only)
     runner = _stoppable(Runner(RUNS / TEST_ALL, record, record.results()))
     if not show:
         click.echo(f"{sum(not runner.has_passed(job) for job in jobs)} of {len(every_job)} jobs will run.")
-        for part, count in ((NO_KERNELS, at_once), (SIM, 1), (KERNELS, labs)):
-            runner.run_all(_part(jobs, part), count)
+        runner.run_all(_part(jobs, NO_KERNELS), at_once)
+        runner.run_all(_part(jobs, SIM), 1)
+        _run_on_kernels(runner, jobs, labs)
     code = report(runner, jobs, every_job)
     if not all(map(runner.has_passed, every_job)):
         click.echo("To run the jobs that have failed or are left: make test-all")
     sys.exit(code)
 
 
+@main.command("lab-test")
+@only_option
+@click.option("--since", metavar="COMMIT", help="Only the jobs that the changes since this commit can affect.")
+@labs_option
+@state_option("lab-test.jsonl")
+@show_option
+@click.option("--keep-durations", is_flag=True, help=f"Write the seconds of the jobs to {durations.FILE.name}.")
+@pytest_arguments
+def lab_test(
+    only: str, since: str | None, labs: int, state: Path, show: bool, keep_durations: bool, arguments: tuple[str, ...]
+) -> None:
+    """The tests on real kernels. It goes on where the last run with the same files has ended."""
+    record = _record(state, arguments)
+    every_job = jobs_on_kernels(_collected(("-m", "lab", *arguments)), arguments)
+    jobs = _chosen(every_job, only or KERNELS)
+    if since:
+        files = _files_affected_since(since)
+        jobs = [job for job in jobs if job.file in files]
+    runner, seconds = _stoppable(Runner(RUNS / "lab-test", record, record.results())), durations.read()
+    left = [job for job in jobs if not runner.has_passed(job)]
+    minutes = sum(seconds.get(job.name, 0) for job in left) / labs / 60
+    click.echo(f"{len(left)} of {len(jobs)} jobs are left. They take about {minutes:.0f} min.")
+    if show:
+        click.echo("".join(f"  {job.name}\n" for job in left), nl=False)
+    else:
+        _run_on_kernels(runner, left, labs)
+    if keep_durations:
+        seconds |= {name: one.seconds for name, one in runner.results.items() if one.passed}
+        durations.write({job.name: seconds[job.name] for job in every_job if job.name in seconds})
+    sys.exit(report(runner, jobs))
+
+
 @main.command("release-check")
-@click.option("--labs", type=click.IntRange(1), default=2, help="Labs side by side. The searches run in idle time.")
-@click.option("--state", type=click.Path(path_type=Path), default=RUNS / "release.jsonl", help="Keeps the results.")
-@click.option("--show", is_flag=True, help="Run nothing, and say what has failed and what is left.")
+@labs_option
+@state_option("release.jsonl")
+@show_option
 def release_check(labs: int, state: Path, show: bool) -> None:
     """What a release needs beside `make test`. It goes on where the last run on the same commit has ended."""
     commit = source_commit()
@@ -121,8 +163,6 @@ def release_check(labs: int, state: Path, show: bool) -> None:
         os.environ["CI"] = "true"  # a lab that cannot start then fails its job, instead of skipping it
         click.echo(f"{sum(not runner.has_passed(job) for job in jobs)} of {len(jobs)} jobs will run.")
         _choose_kernel()
-        if os.environ[kernel.VARIABLE] == kernel.UNSTABLE:  # a working week on GFS2 would exhaust its memory
-            os.environ[kernel.VARIABLE] = str(unstable_kernel.provide_without_gfs2_leak())
         with ThreadPoolExecutor(1) as pool:
             searches = pool.submit(runner.run_all, _part(jobs, SIM), 1)
             runner.run_all(_part(jobs, KERNELS), labs)
@@ -149,6 +189,27 @@ def report(runner: Runner, chosen: Sequence[Job], every_job: Sequence[Job] = ())
     return STOPPED if runner.stopped.is_set() else FAILED
 
 
+def _record(state: Path, arguments: Sequence[str]) -> Record:
+    state.parent.mkdir(parents=True, exist_ok=True)
+    record = Record(state, fingerprint(ROOT, arguments))
+    if record.is_of_other_trees():
+        click.echo(f"The results in {state} do not count, because the project's files or PYTEST_ARGS have changed.")
+    return record
+
+
+def _files_affected_since(commit: str) -> set[str]:
+    try:
+        return affected.affected_files(affected.changed_since(commit))
+    except subprocess.CalledProcessError as error:
+        raise click.UsageError(f"git cannot compare with {commit}: {error.stderr.strip()}") from error
+
+
+def _run_on_kernels(runner: Runner, jobs: Sequence[Job], labs: int) -> None:
+    if on_kernels := [*_part(jobs, KERNELS), *_part(jobs, LONG_RUNS)]:
+        _choose_kernel()
+        runner.run_all(on_kernels, labs)
+
+
 def _choose_kernel() -> None:
     if not os.environ.get(kernel.VARIABLE):
         os.environ[kernel.VARIABLE], reason = fast_kernel.choose()
@@ -161,9 +222,13 @@ def _stoppable(runner: Runner) -> Runner:
     return runner
 
 
-def _collected(tier: str, arguments: Sequence[str]) -> list[Job]:
+def _jobs_of_tier(tier: str, arguments: Sequence[str]) -> list[Job]:
+    return jobs_of(tier, _collected((f"--tier={tier}", *arguments)), arguments)
+
+
+def _collected(arguments: Sequence[str]) -> dict[str, list[str]]:
     try:
-        return jobs_of(tier, collect(tier, arguments), arguments)
+        return collect(arguments)
     except CollectionError as error:
         raise click.ClickException(f"pytest could not list the tests:\n{error}") from error
 
@@ -176,7 +241,7 @@ def _chosen(jobs: Sequence[Job], only: str) -> list[Job]:
 
 
 def _words(only: str) -> list[str]:
-    return only.replace(",", " ").split()
+    return [word.strip() for word in only.split(",") if word.strip()]
 
 
 def _part(jobs: Sequence[Job], part: str) -> list[Job]:

@@ -1,4 +1,4 @@
-"""The kernel of `make test`. A change at Debian must never fail a test, so the faster kernel has to earn its place."""
+"""The kernel of the tests. A change at Debian must never fail a test, so the faster kernel has to earn its place."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.tiers.choice import listed
 
 
 def choose() -> tuple[str, str]:
-    """The kernel's name, and a sentence that says why."""
+    """The kernel's name or folder, and a sentence that says why."""
     try:
         version = unstable_kernel.version(unstable_kernel.provide())
         if version not in listed()["tried-kernels"]:
@@ -18,7 +18,8 @@ def choose() -> tuple[str, str]:
         boot()
     except LabError as error:
         return _release(f"that of Debian unstable cannot be used: {error}")
-    return kernel.UNSTABLE, f"The nodes run {kernel.PACKAGE} {version} of Debian unstable."
+    without_leak = str(unstable_kernel.provide_without_gfs2_leak())  # a busy GFS2 would exhaust a node's memory
+    return without_leak, f"The nodes run {kernel.PACKAGE} {version} of Debian unstable, without its leak in GFS2."
 
 
 def boot() -> None:

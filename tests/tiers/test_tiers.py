@@ -16,10 +16,10 @@ from click.testing import CliRunner
 
 from fixtures.lab import LabError, unstable_kernel
 from tests.tiers import __main__ as program
-from tests.tiers import choice, fast_kernel
+from tests.tiers import choice, durations, fast_kernel
 from tests.tiers.__main__ import report
 from tests.tiers.choice import ROOT, TEST, TEST_ALL, TIERS, entries, tier_of
-from tests.tiers.jobs import KERNELS, NO_KERNELS, Job, is_chosen, jobs_of
+from tests.tiers.jobs import KERNELS, LONG_RUNS, NO_KERNELS, Job, collect, is_chosen, jobs_of, jobs_on_kernels
 from tests.tiers.record import Record, Result, fingerprint
 from tests.tiers.runner import Runner
 
@@ -93,7 +93,7 @@ FILES = {
     "tests/cli/test_a.py": [],
     "tests/cli/more/test_b.py": ["long"],
     "tests/lab/test_c.py": ["lab"],
-    "tests/lab/test_d.py": ["lab", "packet_filter"],
+    "tests/lab/test_d.py release_kernel": ["lab", "release_kernel"],
     "tests/sim/test_e.py": [],
     "tests/test_f.py": [],
 }
@@ -102,18 +102,41 @@ FILES = {
 @pytest.mark.parametrize("tier", TIERS)
 def test_each_file_is_in_exactly_one_job(tier):
     jobs = jobs_of(tier, FILES)
-    assert sorted(word for job in jobs for word in job.argv if word in FILES) == sorted(FILES)
+    assert sorted(word for job in jobs for word in job.argv if word.startswith("tests/")) == sorted(
+        name.split()[0] for name in FILES
+    )
     assert [(job.name, job.kernel) for job in jobs if job.part == KERNELS] == [
         ("tests/lab/test_c.py", ""),
-        ("tests/lab/test_d.py", "release"),
+        ("tests/lab/test_d.py release_kernel", "release"),
     ]
 
 
 def test_parts_folders_and_files_can_be_chosen():
     def chosen(*only):
-        return "".join(job.name[-4] for job in jobs_of(TEST_ALL, FILES) if is_chosen(job, only))
+        return "".join(job.file[-4] for job in jobs_of(TEST_ALL, FILES) if is_chosen(job, only))
 
     assert (chosen(), chosen(NO_KERNELS), chosen("tests/cli", "tests/lab/test_d.py")) == ("abefcd", "abef", "abd")
+
+
+def test_the_longest_job_on_kernels_starts_first_and_a_new_one_before_it(monkeypatch):
+    monkeypatch.setattr(durations, "read", lambda: {"short": 5, "long": 50, "week": 500})
+    found = {"short": ["lab"], "long": ["lab"], "new": ["lab"], "week": ["lab", "long_run"], "other": []}
+    assert [(job.name, job.part) for job in jobs_on_kernels(found)] == [
+        ("new", KERNELS),
+        ("week", LONG_RUNS),
+        ("long", KERNELS),
+        ("short", KERNELS),
+    ]
+
+
+def test_a_job_has_the_tests_of_one_file_on_one_kind_of_pair_in_their_written_order():
+    file = "tests/lab/test_more_disks.py"
+    assert set(collect([file])) == {f"{file} both-serve", f"{file} one-serves"}
+    argv = [sys.executable, "-m", "pytest", "--co", "-q", file]
+    said = subprocess.run([*argv, f"--job={file} both-serve"], cwd=ROOT, capture_output=True, text=True, check=True)
+    assert "one-serves" not in said.stdout
+    written = [name for name in functions_of(ROOT / file) if "::test_" in name]
+    assert list(dict.fromkeys(re.findall(r"^tests/\S+::\w+", said.stdout, re.MULTILINE))) == written
 
 
 def shell_job(name: str, script: str) -> Job:
@@ -173,7 +196,7 @@ def test_a_result_counts_only_for_the_same_files(tmp_path):
 @pytest.mark.parametrize(
     ("broken", "chosen", "reason"),
     [
-        ("nothing", "unstable", "of Debian unstable"),
+        ("nothing", "mended", "of Debian unstable"),
         ("fetch", "release", "no fetch"),
         ("version", "release", "has 99um1"),
         ("boot", "release", "no boot"),
@@ -185,6 +208,7 @@ def test_make_test_takes_the_faster_kernel_only_if_it_is_known_and_boots(broken,
             raise LabError(f"no {name}")
         return tmp_path
 
+    monkeypatch.setattr(unstable_kernel, "provide_without_gfs2_leak", lambda: Path("mended"))
     (tmp_path / "version").write_text("99um1" if broken == "version" else choice.listed()["tried-kernels"][-1])
     monkeypatch.setattr(unstable_kernel, "provide", lambda: step("fetch"))
     monkeypatch.setattr(fast_kernel, "boot", lambda: step("boot"))
