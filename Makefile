@@ -93,7 +93,7 @@ CHECK = $(LINT) && $(PYTEST) -q tests/project/test_architecture.py tests/project
 TIER_OPTIONS = $(if $(ONLY),--only '$(ONLY)') $(if $(JOBS),--jobs $(JOBS))
 
 # tests/tiers.toml says which test is in which tier.
-test: $(TOOLS) ## check, the tests that tell most, and two stories on real kernels: what CI runs
+test: $(TOOLS) ## check, the tests that tell most, and a pair on real kernels: what CI runs
 	exec $(PY) -m tests.tiers test $(TIER_OPTIONS) -- $(PYTEST_ARGS)
 
 test-all: $(TOOLS) ## all other tests, and sim (hours); goes on where it was stopped; ONLY=no-kernels,sim,kernels; SHOW=1

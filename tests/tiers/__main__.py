@@ -79,10 +79,10 @@ def short_tier(only: str, at_once: int, arguments: tuple[str, ...]) -> None:
     with ThreadPoolExecutor(at_once) as pool:
         running = [pool.submit(runner.run, LINT)] if is_chosen(LINT, _words(only)) else []
         jobs = _chosen([LINT, *_jobs_of_tier(TEST, arguments)], only)
-        if _part(jobs, KERNELS):
-            _choose_kernel()
         idle = [job for job in jobs if job.in_idle_time]
         running += [pool.submit(runner.run, job) for job in _part(jobs, NO_KERNELS) if job not in (LINT, *idle)]
+        if _part(jobs, KERNELS):  # meanwhile, because on a fresh machine it builds the nodes' image
+            _choose_kernel()
         wait_for(running)
         beside_labs = pool.submit(runner.run_all, idle, min(at_once, CORES))
         runner.run_all(_part(jobs, KERNELS), 1)

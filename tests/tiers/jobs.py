@@ -103,8 +103,12 @@ def release_jobs() -> list[Job]:
     searches = [
         Job(module, SIM, (sys.executable, "-m", module), in_idle_time=True) for module in listed()["release-modules"]
     ]
-    tests = [f"tests/{name}" for name in listed()["release-tests"]]
-    return [Job(name, KERNELS, (*PYTEST, "-qs", *KEEP_LOGS_OF_FAILURES, name)) for name in tests] + searches
+    tests = [
+        Job(f"tests/{name}", KERNELS, (*PYTEST, "-qs", *KEEP_LOGS_OF_FAILURES, f"tests/{name}"), needed)
+        for key, needed in (("release-tests-on-its-kernel", kernel.RELEASE), ("release-tests", ""))
+        for name in listed()[key]
+    ]
+    return tests + searches
 
 
 def is_chosen(job: Job, only: Sequence[str]) -> bool:

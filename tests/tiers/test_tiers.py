@@ -37,7 +37,8 @@ def functions_of(path: Path) -> dict[str, str]:
 def test_the_list_names_only_what_exists_and_names_it_once():
     assert len(entries()) == sum(len(choice.listed()[name]) for name in (*TIERS, choice.FIRST_CASE))
     assert all(find_spec(module) for module in choice.listed()["release-modules"])
-    others = (*choice.listed()["start-first"], *choice.listed()["release-tests"])
+    keys = ("start-first", "release-tests", "release-tests-on-its-kernel")
+    others = [name for key in keys for name in choice.listed()[key]]
     for entry in (*entries(), *(f"tests/{name.partition('[')[0]}" for name in others)):
         file, _, function = entry.partition("::")
         assert (ROOT / file).exists(), f"tests/tiers.toml names {entry}"
