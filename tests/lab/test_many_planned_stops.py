@@ -22,9 +22,21 @@ MOUNTS = {
     "/nfs": "-t nfs -o vers=4.2 10.99.0.50:/srv/files/work",
 }
 LARGE_FILES = (
-    "while sleep 2; do dd if=/dev/zero of=/second/large bs=1M count=20 conv=fsync status=none; : >/second/large; done"
+    "while sleep 2; do dd if=/dev/zero of=/second/large bs=1M count=8 conv=fsync status=none; : >/second/large; done"
 )
-"""Freeing a large file takes much of GFS2's journal at once."""
+"""A file of two fifths of the journal could make this kernel stand still: see test_gfs2_stall.py."""
+READ_SMALL_FILES = "find /srv/files/files/many -type f | xargs cat"
+"""The node that stays has to recover a lock for each file that both nodes have read."""
+REPORT_STALLS = """
+import os, time
+os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(99))
+while True:
+    began = time.monotonic()
+    time.sleep(0.2)
+    if (late := time.monotonic() - began - 0.2) > 0.5:
+        with open("/dev/kmsg", "w") as console:
+            console.write(f"<2>the kernel stood still for {late:.1f} s\\n")
+"""
 
 
 def test_no_planned_stop_fences_a_node(own_copy):
@@ -36,7 +48,11 @@ def test_no_planned_stop_fences_a_node(own_copy):
     for writer in writers:
         writer.start()
     lab.run(CLIENT, f"systemd-run sh -c '{LARGE_FILES}'", check=True)
+    lab.run(N1, "mkdir /srv/files/files/many && cd /srv/files/files/many && touch $(seq 1000)", check=True, timeout=600)
+    for node in (N1, N2):
+        lab.run(node, "cat >/run/stalls.py && systemd-run python3 /run/stalls.py", stdin=REPORT_STALLS, check=True)
     for number in range(STOPS):
+        pair.both(READ_SMALL_FILES)
         node, other = ((N1, N2), (N2, N1))[number % 2]
         day.type_and_succeed(pair, f"orchestrate down --node {node}")
         pauses = [round(writer.longest_pause(), 1) for writer in writers]
@@ -46,5 +62,6 @@ def test_no_planned_stop_fences_a_node(own_copy):
         until(pair.is_serving, "both nodes serve", 2)
         assert [(lab.is_on(one), lab.boots(one)) for one in (N1, N2)] == [(True, 1)] * 2
         assert pair.both("journalctl -q -k -g 'asks to fence'") == {N1: "", N2: ""}
+    print(pair.both("dmesg | grep 'stood still'"))
     for writer in writers:
         writer.assert_nothing_is_lost(N1)

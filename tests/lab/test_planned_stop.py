@@ -8,7 +8,6 @@ from __future__ import annotations
 import pytest
 from attrs import define
 
-from fixtures.lab import LabError
 from fixtures.lab.layout import CLIENT
 from tests.lab.cluster import N1, N2, Cluster
 from tests.lab.kinds import CTDB, on_pair
@@ -200,38 +199,3 @@ umount mount; smbcontrol -s smb.conf smbd shutdown
 def test_cifs_fails_an_fsync_after_a_reconnect_to_any_samba(served):
     """One plain smbd, without any of our code. If a newer kernel mends this, docs/reference/faults.md has to change."""
     assert served.pair.sh(CLIENT, PLAIN_SAMBA).split() == ["ok", "EBADF", "ok"]
-
-
-PLAIN_GFS2 = """
-cd /var/tmp && truncate -s 300M gfs2.img && mkfs.gfs2 -q -O -p lock_nolock -j 1 -J {journal_mib} gfs2.img >/dev/null || exit
-mkdir -p /mnt/gfs2 && mount -t gfs2 -o loop gfs2.img /mnt/gfs2 || exit
-python3 - <<'END' || exit
-import os
-
-def save(name, size):
-    with open(f"/mnt/gfs2/{{name}}", "wb", buffering=0) as file:
-        file.write(bytes(size))
-        os.fsync(file)
-
-for others in range(60, 300, 20):  # they fill the journal, so that the deletion has to wait for room in it
-    save("large", {file_mib} << 20)
-    for number in range(others):
-        save(f"small{{number}}", 100)
-    os.unlink("/mnt/gfs2/large")
-    os.sync()
-END
-umount /mnt/gfs2 && rm gfs2.img
-"""
-
-
-def test_the_kernel_of_the_release_hangs_on_a_gfs2_of_its_own(served):
-    """No cluster, and none of our code. It is the last test, because the client has that kernel. See docs/internals/lab.md."""
-
-    def delete(**sizes):
-        served.pair.lab.run(CLIENT, "sh", stdin=PLAIN_GFS2.format(**sizes), timeout=120, check=True)
-
-    delete(file_mib=1, journal_mib=8)
-    delete(file_mib=20, journal_mib=128)
-    with pytest.raises(LabError, match=r"no answer|ended with 255"):  # ssh may give the silent machine up first
-        delete(file_mib=20, journal_mib=8)
-    assert not served.pair.lab.status().client.ssh

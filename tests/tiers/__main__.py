@@ -142,7 +142,7 @@ def lab_test(
     else:
         _run_on_kernels(runner, left, labs)
     if keep_durations:
-        seconds |= {name: one.seconds for name, one in runner.results.items() if one.passed}
+        seconds |= {name: round(one.seconds) for name, one in runner.results.items() if one.passed}
         durations.write({job.name: seconds[job.name] for job in every_job if job.name in seconds})
     sys.exit(report(runner, jobs))
 

@@ -15,6 +15,6 @@ def read() -> dict[str, int]:
     return seconds
 
 
-def write(seconds: Mapping[str, float]) -> None:
+def write(seconds: Mapping[str, int]) -> None:
     """Replace all of them."""
-    FILE.write_text(json.dumps({job: round(seconds[job]) for job in sorted(seconds)}, indent=0) + "\n")
+    FILE.write_text(json.dumps(seconds, indent=0, sort_keys=True) + "\n")
