@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from functools import partial
 from pathlib import Path
 
@@ -10,6 +11,9 @@ from attrs import define, evolve
 
 from fixtures.lab import Lab, LabSpec
 from fixtures.lab.layout import CLIENT
+from orchestrator.config import load
+from orchestrator.config.on_node_paths import NODE_FOLDER
+from orchestrator.subjects.installation.in_force import author_of
 from tests.lab import stack_cluster
 from tests.lab import tutorial_support as tutorial
 from tests.lab import working_day_support as day
@@ -101,7 +105,12 @@ def _set_up_by_tutorial(pair: InitPair) -> None:
     pair.lab.run(CLIENT, "sync", check=True)
 
 
-def _wait_for_the_supervisors(pair: InitPair) -> None:
+def _start(pair: InitPair) -> None:
+    """The nodes remember the path of the cluster.toml that was applied, and would take the copy for a colleague's."""
+    record = f"{NODE_FOLDER}/applied"
+    for node in (N1, N2):
+        applied = json.loads(pair.sh(node, f"cat {record}")) | {"by": author_of(load(pair.at))}
+        pair.lab.run(node, f"cat >{record} && sync {record}", stdin=json.dumps(applied) + "\n", check=True)
     until(pair.is_serving, "the supervisors have started the pair", 1)
     pair.mount()
 
@@ -112,7 +121,7 @@ def _set_up_and_stop(pair: Cluster) -> None:
 
 
 def _with_supervisors(name, spec, pair, set_up, layout) -> Kind:
-    return Kind(name, spec, partial(pair, layout), set_up, _wait_for_the_supervisors)
+    return Kind(name, spec, partial(pair, layout), set_up, _start)
 
 
 BOTH_SERVE, ONE_SERVES = (_with_supervisors(one, AS_INIT, _init_pair, _set_up_by_init, one) for one in TUTORIALS)

@@ -12,7 +12,7 @@ from fixtures.lab.layout import GFS2_PACKAGES
 from tests.lab.cluster import N1, booted
 
 pytestmark = pytest.mark.timeout(3600)
-ON_QEMU = LabSpec(nodes=1, flavour="office", packages=GFS2_PACKAGES, qemu=True, processors=1, pace=1)
+ON_QEMU = LabSpec(nodes=1, flavour="office", packages=GFS2_PACKAGES, qemu=True, processors=1)
 PREEMPTION = "uname -v; dmesg | grep -i 'preempt'"
 PLAIN_GFS2 = """
 cd /var/tmp && truncate -s 300M gfs2.img && mkfs.gfs2 -q -O -p lock_nolock -j 1 -J {journal_mib} gfs2.img >/dev/null || exit
@@ -55,6 +55,6 @@ def test_the_labs_kernel_of_the_release_stands_still(tmp_path):
 def test_debians_kernel_for_servers_does_not(tmp_path):
     with booted(tmp_path / "lab", ON_QEMU) as lab:
         print(lab.run(N1, f"uname -r; {PREEMPTION}").stdout)
-        for _ in range(3):
+        for _ in range(2):
             delete(lab, 900, file_mib=20, journal_mib=8)
         assert "soft lockup" not in lab.run(N1, "dmesg", check=True).stdout

@@ -36,6 +36,7 @@ def test_a_new_user(pair):
 
 
 def test_a_deleted_folder(pair):
+    day.take_version(pair)  # the page shows two versions without the file
     on_client(pair, "mkdir /mnt/letters && cd /mnt/letters && seq 4000 >offer.odt && seq 9000 >invoice.odt")
     day.take_version(pair)
     on_client(pair, "seq 5000 >/mnt/letters/offer.odt")
