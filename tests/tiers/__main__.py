@@ -136,7 +136,9 @@ def lab_test(
     runner, seconds = _stoppable(Runner(RUNS / "lab-test", record, record.results())), durations.read()
     left = [job for job in jobs if not runner.has_passed(job)]
     minutes = sum(seconds.get(job.name, 0) for job in left) / labs / 60
-    click.echo(f"{len(left)} of {len(jobs)} jobs are left. They take about {minutes:.0f} min.")
+    untimed = sum(job.name not in seconds for job in left)
+    time_left = f"{untimed} of them have never been timed" if untimed else f"They take about {minutes:.0f} min"
+    click.echo(f"{len(left)} of {len(jobs)} jobs are left. {time_left}.")
     if show:
         click.echo("".join(f"  {job.name}\n" for job in left), nl=False)
     else:
