@@ -32,7 +32,7 @@ import os, time
 os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(99))
 while True:
     began = time.monotonic()
-    time.sleep(0.2)
+    time.sleep(0.2)  # how much longer this takes is what is measured
     if (late := time.monotonic() - began - 0.2) > 0.5:
         with open("/dev/kmsg", "w") as console:
             console.write(f"<2>the kernel stood still for {late:.1f} s\\n")
