@@ -21,6 +21,7 @@ COMMANDS_WITH_CONFIG = (
     "move-in",
     "drill",
     "wipe",
+    "uninstall",
     "rebuild-pool",
     "fsck",
     "fence-ack",

@@ -69,6 +69,10 @@ COMMANDS_BY_JOB = {
             "Find the files that clients cannot use, and repair their names.",
         ),
         "wipe": ("orchestrator.cli.wipe", "Give up what is on a used disk, so that `up` takes it as blank."),
+        "uninstall": (
+            "orchestrator.subjects.uninstall.command",
+            "Remove orchestrate from both nodes, and keep the files.",
+        ),
         "domain": ("orchestrator.subjects.domain.command", "Let the users of an Active Directory use the shares."),
         "completion": (
             "orchestrator.cli.completion",

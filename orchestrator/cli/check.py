@@ -34,7 +34,7 @@ from states.health.serving_summary import ServingState
 from states.health.unserved import facts_with_probed_outages
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import APPLY_CONFIG, CHECK, UP, Advice, advise_decision, advise_edit
+from states.model.remedy import CHECK, UP, Advice, advise_decision, advise_edit
 from states.model.state_enums import Direction, Layer
 from states.watch.cluster_health import judge_findings
 
@@ -192,7 +192,7 @@ def _fence_agent_findings(
             power.trouble or "the agent printed nothing",
             advise_edit(
                 f"correct [node.{victim}.fence], its power device or the network to it",
-                (*CHECK, "--test-fencing") if written else APPLY_CONFIG,
+                (*CHECK, "--test-fencing") if written else UP,
             ),
         )
     elif took + FENCE_DELAY_MARGIN_SECONDS > config.corosync.fence_delay and config.has_gfs2:
@@ -201,7 +201,5 @@ def _fence_agent_findings(
             shooter,
             f"the fence agent for {victim} is slow, so both nodes may switch each other off",
             f"it took {took:.1f} s to answer, and fence_delay is {config.corosync.fence_delay:g} s",
-            advise_edit(
-                f"write fence_delay = {took + 2 * FENCE_DELAY_MARGIN_SECONDS:.0f} or more in [corosync]", APPLY_CONFIG
-            ),
+            advise_edit(f"write fence_delay = {took + 2 * FENCE_DELAY_MARGIN_SECONDS:.0f} or more in [corosync]", UP),
         )

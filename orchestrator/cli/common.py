@@ -15,17 +15,15 @@ import click
 
 from orchestrator.config import Config, load
 from orchestrator.config.on_node_paths import NODE_CONFIG, NODE_FOLDER
-from orchestrator.errors import ConfigError, RefusedError, UserDeclinedError
+from orchestrator.errors import ConfigError, UserDeclinedError
 from orchestrator.node.lease import describe_this_run, new_run_id, own_holder_id
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.redacting_transport import RedactingTransport, SecretRedactor
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.ssh.connection_settings import SudoPassword
-from orchestrator.subjects.adoption.in_force import are_defaults_known_in_force
 from orchestrator.subjects.adoption.run_surveys import (
     ConfigToApply,
     complete_config_to_apply,
-    settle_defaults_by_nodes,
     survey_and_complete_config,
 )
 from orchestrator.text.did_you_mean import did_you_mean_hint
@@ -58,21 +56,22 @@ ONLY_ROOT_MESSAGE = "only root may read this node's cluster.toml.\n  Type the sa
 def read_config(obj: dict[str, Path | None]) -> Config:
     """The configuration the command line names. A mistake in the file raises ConfigError before any connection is made.
     What the file leaves to the nodes is read from them: RefusedError if none answers."""
-    config = _load_named_config(obj)
-    return anyio.run(complete_config_from_nodes, config) if _leaves_something_to_nodes(config) else config
+    config = load_named_config(obj)
+    return anyio.run(complete_config_from_nodes, config) if config.resources_without_disk_keys else config
 
 
 def read_config_to_apply(obj: dict[str, Path | None]) -> ConfigToApply:
     """The same for `up` and its plan, which also need DRBD's secret."""
 
     async def complete(config: Config) -> ConfigToApply:
-        async with _own_transport(config) as transport:
-            return await complete_config_to_apply(config, transport, journal_path(config))
+        async with own_transport(config) as transport:
+            return await complete_config_to_apply(config, transport)
 
-    return anyio.run(complete, _load_named_config(obj))
+    return anyio.run(complete, load_named_config(obj))
 
 
-def _load_named_config(obj: dict[str, Path | None]) -> Config:
+def load_named_config(obj: dict[str, Path | None]) -> Config:
+    """The configuration as it is written, without what it leaves to the nodes. Raises ConfigError."""
     path = obj["config"] or Path("cluster.toml")
     if path == Path("cluster.toml") and not os.path.lexists(path):
         if not os.access(NODE_CONFIG, os.R_OK):
@@ -82,25 +81,18 @@ def _load_named_config(obj: dict[str, Path | None]) -> Config:
     return load(path)
 
 
-def _leaves_something_to_nodes(config: Config) -> bool:
-    return bool(config.resources_without_disk_keys) or not are_defaults_known_in_force(config, journal_path(config))
-
-
 async def complete_config_from_nodes(config: Config) -> Config:
     """Return the configuration, completed with the settings that the file leaves to the nodes. Raises ConfigError and
     RefusedError."""
-    if not _leaves_something_to_nodes(config):
+    if not config.resources_without_disk_keys:
         return config
-    async with _own_transport(config) as transport:
-        config = await survey_and_complete_config(config, transport)
-        try:
-            return await settle_defaults_by_nodes(config, transport, journal_path(config))
-        except RefusedError:  # no node answers, which each command reports in its own way
-            return config
+    async with own_transport(config) as transport:
+        return await survey_and_complete_config(config, transport)
 
 
 @asynccontextmanager
-async def _own_transport(config: Config) -> AsyncIterator[Transport]:
+async def own_transport(config: Config) -> AsyncIterator[Transport]:
+    """A transport that is closed at the end of the block."""
     transport = make_transport(config)
     try:
         yield transport
@@ -173,7 +165,7 @@ def make_transport(config: Config) -> Transport:
 @asynccontextmanager
 async def connect_to_nodes(config: Config, *, compare: bool = True) -> AsyncIterator[NodeScriptRunner]:
     """Connections to the nodes for the length of one command. All are closed at its end."""
-    async with _own_transport(config) as transport:
+    async with own_transport(config) as transport:
         context = click.get_current_context(silent=True)
         who = describe_this_run((context.info_name if context is not None else None) or "up", wall_clock())
         yield NodeScriptRunner(config, transport, anyio.current_time, compare, who)

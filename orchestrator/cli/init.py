@@ -19,15 +19,15 @@ from orchestrator.cli.common import connect_to_nodes
 from orchestrator.cli.discover import BlankServersError, discover_cluster
 from orchestrator.cli.init_new_pair import NewPairOptions, require_usable_options, write_new_pair
 from orchestrator.cli.passwords import password_option, text_or_file
-from orchestrator.cli.status import status_to_json
+from orchestrator.cli.status_report import status_to_json
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.subjects.adoption.generate_config import render_minimal_toml, suggested_service_toml
 from orchestrator.subjects.adoption.node_survey import NodeSurvey
 from orchestrator.subjects.adoption.suggest_file_server import describe_file_server, survey_file_server
-from orchestrator.subjects.backup.init_from_sheet import write_rebuilt_pair
 from orchestrator.subjects.backup.sheet import read_sheet
+from orchestrator.subjects.backup.sheet_command import write_rebuilt_pair
 from orchestrator.subjects.installation.in_force import fetch_config, read_file_in_force
 from orchestrator.text.output_sections import OutputSections
 from states.model.copy_age import last_primary_nodes

@@ -6,36 +6,41 @@ import difflib
 import json
 import re
 import sys
+from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 import anyio
 import click
 from attrs import evolve
 
-from orchestrator.cli.common import connect_and_look_at_nodes, connect_to_nodes, read_config, read_config_to_apply
+from orchestrator.cli.busy_notice import run_with_notice_on_terminal
+from orchestrator.cli.common import (
+    connect_and_look_at_nodes,
+    connect_to_nodes,
+    read_config,
+    read_config_to_apply,
+    wall_clock,
+)
 from orchestrator.cli.error_report import ErrorReport
 from orchestrator.config import Config
-from orchestrator.config.service_move_goal import goals_to_restart_node
 from orchestrator.drbd.definitions.checksum_line import without_checksum
 from orchestrator.drbd.definitions.definition_problems import resource_file_path
 from orchestrator.errors import RefusedError
 from orchestrator.node.look_at_all import look_at_all_nodes
-from orchestrator.render import print_plan
-from orchestrator.subjects.backup.nodes import nodes_with
-from orchestrator.subjects.disk.job import plan_disk_work
-from orchestrator.subjects.gfs2.leaking_kernel import refuse_leaking_kernel
-from orchestrator.subjects.preparation.look import read_preparation_plan
+from orchestrator.render import print_changes, print_plan
+from orchestrator.subjects.adoption.run_surveys import ConfigToApply
 from orchestrator.subjects.rhcs.migrate_command import show_migration
+from orchestrator.subjects.up_down.plan_up import UpPlan, plan_up
 from orchestrator.subjects.versions.full_copy import full_copy_findings
 from states.health.rhcs_migration import TARGET_PROFILES
+from states.model.change import Change
 from states.model.facts import ClusterFacts
-from states.model.goal import Goal, Refused
+from states.model.goal import Goal
 from states.model.profiles import layer_spec_by_name
 from states.model.state_enums import Direction, Layer
 from states.model.step_kinds import Action
-from states.planning.plan import Plan, PlanItem, append_plan
-from states.planning.plan import build_plan as make_plan
-from states.subjects.upgrade.plan import next_node_to_upgrade
+from states.planning.plan import Plan, PlanItem, build_plan
 
 
 @click.command()
@@ -52,86 +57,48 @@ from states.subjects.upgrade.plan import next_node_to_upgrade
 def plan(
     obj: dict[str, Path | None], down: bool, apply_config: bool, to: str | None, offline: bool, as_json: bool
 ) -> int:
-    """Show what `up` would do now, step by step, and why.
+    """Show what `up` would change now, then each step with its reason.
 
     It changes nothing. The exit code is 0 if there is nothing to do, and 10 if there is something."""
     if (to and (down or apply_config)) or (offline and not to):
         raise click.UsageError("--to cannot be combined with --down or --apply-config, and --offline needs --to")
-    config = read_config(obj) if down or to else read_config_to_apply(obj).config
+    read = ConfigToApply(read_config(obj)) if down or to else read_config_to_apply(obj)
+    config = read.config
     if to:
         moved = offline or config.cluster.profile == to
         return show_migration(
             config, None if moved else anyio.run(connect_and_look_at_nodes, config), as_json=as_json, stream=sys.stdout
         )
     goal = config.build_goal(Direction.DOWN if down else Direction.UP, apply_config)
-    facts, first = anyio.run(_read_facts_and_preparation, config, down)
-    is_prepared = not first.items and first.refused is None
-    found = _with_upgrade_of_running_nodes(config, goal, make_plan(goal, facts)) if is_prepared else first
-    if is_prepared and not down and found.refused is None and config.prepare.disks and _all_answer(facts):
-        found = append_plan(found, anyio.run(_plan_of_disks, config, found))
-    restores = _pending_restore(config, facts) if found.items and not down else ()
-    found = evolve(found, warnings=tuple(dict.fromkeys((*first.warnings, *found.warnings, *restores))))
+    look = partial(_make_plan, config, goal)
+    planned = anyio.run(look) if as_json else run_with_notice_on_terminal("looking at the nodes", look)
+    facts, found = planned.facts, planned.whole
+    changes = (*planned.changes, *(read.kept_folders.changes if read.kept_folders else ()))
     if as_json:
-        click.echo(json.dumps(plan_to_json(found, facts), indent=2))
+        click.echo(json.dumps(plan_to_json(found, facts, changes), indent=2))
     else:
+        print_changes(() if read.is_new_pair else changes, sys.stdout, marks_losses=True)
         print_plan(found, sys.stdout)
         for item in found.items:
             click.echo(file_diff_for_step(item, facts), nl=False)
-        if first.items:
+        if planned.preparation.items:
             click.echo("Then `up` looks again, and sets up DRBD and all that runs on it.")
     if found.refused is not None:
         error = RefusedError(found.refused)
         error.in_result = as_json
         raise error
-    return 10 if found.items else 0
+    return 10 if found.items or read.kept_folders else 0
 
 
-def _all_answer(facts: ClusterFacts) -> bool:
-    return all(node.reachable for node in facts.nodes)
-
-
-async def _plan_of_disks(config: Config, before: Plan) -> Plan:
+async def _make_plan(config: Config, goal: Goal) -> UpPlan:
     async with connect_to_nodes(config) as remote:
-        try:
-            work = await plan_disk_work(remote)
-        except RefusedError as error:
-            return evolve(before, items=(), refused=error.refused)
-    lines = enumerate(work.lines if work is not None else ())
-    name = next(iter(config.resource))
-    items = (PlanItem(f"disks {number}", "work on the disks", "", name, line, ()) for number, line in lines)
-    return evolve(before, items=tuple(items))
-
-
-def _pending_restore(config: Config, facts: ClusterFacts) -> tuple[str, ...]:
-    """Return a warning if `up` may first restore a backup. The restore is not a step of the plan, and only the mounted
-    file systems show whether it was done."""
-    if not config.backup.restore or all(nodes_with(config, facts, f"mount {name}") for name in config.mounts):
-        return ()
-    return (f"before anything is served, `up` restores the backup of {config.backup.restore}, unless that was done",)
-
-
-def _with_upgrade_of_running_nodes(config: Config, goal: Goal, found: Plan) -> Plan:
-    """Append to the plan the restart of each node that has to be upgraded to DRBD 9."""
-    for _ in config.storage_nodes:
-        node = "" if found.refused else next_node_to_upgrade(goal, found.after)
-        if isinstance(node, Refused):
-            return evolve(found, refused=node)
-        for one in goals_to_restart_node(config, goal, node, found.after) if node else ():
-            found = found if found.refused else append_plan(found, make_plan(one, found.after))
-    return found
-
-
-async def _read_facts_and_preparation(config: Config, down: bool) -> tuple[ClusterFacts, Plan]:
-    async with connect_to_nodes(config) as remote:
-        facts = await look_at_all_nodes(remote, zeros=True)
-        if down:
-            return facts, Plan()
-        if refused := await refuse_leaking_kernel(remote):
-            return facts, Plan(refused=refused)
-        first = await read_preparation_plan(config, remote.transport)
-        pools = await full_copy_findings(config, remote.transport, (one.name for one in facts.nodes if one.reachable))
-        warnings = (f"{one.what}: {one.evidence}; {one.advice}" for one in pools)
-        return facts, evolve(first, warnings=(*first.warnings, *warnings))
+        if goal.direction is Direction.DOWN:
+            facts = await look_at_all_nodes(remote, zeros=True)
+            return UpPlan(facts, build_plan(goal, facts))
+        planned = await plan_up(remote, goal, wall_clock())
+        nodes = (one.name for one in planned.facts.nodes if one.reachable)
+        pools = tuple(one.warning for one in await full_copy_findings(config, remote.transport, nodes))
+        return evolve(planned, whole=evolve(planned.whole, warnings=(*planned.whole.warnings, *pools)))
 
 
 SECRET = re.compile(r'(\bshared-secret\s+)("(?:[^"\\\n]|\\.)*"|[^\s;]+)')
@@ -146,7 +113,7 @@ def file_diff_for_step(item: PlanItem, facts: ClusterFacts) -> str:
         fact = facts.node(item.node).layer(item.step.layer)
         return (
             f"{item.node}: {fact.detail}\n"
-            if fact.state is Layer.FAILED and layer_spec_by_name(item.step.layer).file
+            if fact.state is Layer.FAILED and not fact.follows_config and layer_spec_by_name(item.step.layer).file
             else ""
         )
     defined = facts.node(item.node).side(item.resource).defined
@@ -164,7 +131,7 @@ def file_diff_for_step(item: PlanItem, facts: ClusterFacts) -> str:
     return "".join(line if line.endswith("\n") else f"{line}\n" for line in lines)
 
 
-def plan_to_json(found: Plan, facts: ClusterFacts) -> dict[str, object]:
+def plan_to_json(found: Plan, facts: ClusterFacts, changes: Sequence[Change] = ()) -> dict[str, object]:
     """Return a plan as the document that `--json` prints."""
     items = [
         {
@@ -181,6 +148,7 @@ def plan_to_json(found: Plan, facts: ClusterFacts) -> dict[str, object]:
     ]
     error = ErrorReport.from_error(RefusedError(found.refused)).to_json() if found.refused else None
     return {
+        "changes": [{"what": one.words, "needs_consent": one.needs_consent} for one in changes],
         "items": items,
         "refused": str(found.refused) if found.refused else None,
         "error": error,

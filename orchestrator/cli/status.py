@@ -1,63 +1,57 @@
-"""`orchestrate status`."""
+"""`orchestrate status`. All that a look of its own needs is imported only if the supervisors have no verdict."""
 
 from __future__ import annotations
 
-import json
+import math
+import os
+import shutil
 import sys
-from collections.abc import Mapping
-from datetime import datetime
-from itertools import count
+import time
+from datetime import timedelta, timezone
 from pathlib import Path
 
 import anyio
 import click
-from attrs import asdict, evolve
 
-from orchestrator.advice_output import (
-    GIVEN_CONFIG_PATH,
-    add_config_flag_to_commands,
-    add_current_config_flag,
-    advice_to_json,
-    finding_to_json,
-)
-from orchestrator.cli.common import complete_config_from_nodes, journal_path, read_config
-from orchestrator.cli.impatient_look import ImpatientLook
-from orchestrator.cli.passing_lines import run_with_passing_lines
-from orchestrator.cli.status_plugin import PluginCommand
+from orchestrator.advice_output import add_current_config_flag
+from orchestrator.cli.common import load_named_config, own_transport
 from orchestrator.config import Config
-from orchestrator.config.digest import config_digest
 from orchestrator.config.folder import is_folder
-from orchestrator.drbd.forecasts import build_forecaster, forecasts_to_json
-from orchestrator.node.job_record import job_to_json
-from orchestrator.node.records import drill_to_json
-from orchestrator.probes.all_probes import gaps_among
-from orchestrator.probes.health import cluster_health, status_exit_code
-from orchestrator.render.addresses import addresses_to_json
-from orchestrator.subjects.verify.records import VerifyResultReader
-from states.diagnosis import Cause
-from states.health.assessment import Assessment
-from states.health.cluster_findings import find_differences
-from states.health.last_tests import last_drill, last_successes
-from states.health.resync_summary import RunningResync, running_resyncs
-from states.health.room import file_system_rooms
-from states.health.self_repair import self_repair_seen
-from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
-from states.machines.resource import worst_pair
-from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import RunLedger, WantedResource
-from states.model.per_volume_facts import facts_per_volume, volume_numbers
-from states.model.problem import Problem, SideOf
-from states.model.remedy import STATUS, Advice, orchestrate_command
-from states.model.resource_on_node import ResourceOnNode
-from states.model.state_enums import Direction, Layer
-from states.model.verify_record import VerifyResult, last_verifies
-from states.planning.next_step_advice import next_step
-from states.rules.jobs import unfinished_jobs
-from states.rules.other_cluster_managers import find_resource_manager
-from states.subjects.preparation.plan import UNPREPARED
-from states.subjects.symptoms.problems import next_step_with_symptoms
-from states.watch.leadership import supervisor_status_of_nodes
-from states.watch.state_colours import shown_state
+from orchestrator.errors import ConfigError
+from orchestrator.node.verdict import StatusTexts, Verdict, own_utc_offset, read_verdict
+from orchestrator.text.sanitize import sanitize_text
+from orchestrator.text.wrap_text import wrap_to_width
+
+SHARE_OF_TIMEOUT = 0.2
+"""Of the plugin's time limit, for asking the supervisors."""
+
+
+class PluginCommand(click.Command):
+    """With --plugin, wrong usage is UNKNOWN, because exit code 2 would mean CRITICAL."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """See click.Command."""
+        plugin = "--plugin" in args
+        try:
+            rest = super().parse_args(ctx, args)
+            if not ctx.resilient_parsing:
+                _require_fitting_options(ctx)
+        except click.UsageError as error:
+            if not plugin:
+                raise
+
+            from orchestrator.cli.status_plugin import print_unknown
+
+            ctx.exit(print_unknown(error.format_message()))
+        return rest
+
+
+def _require_fitting_options(ctx: click.Context) -> None:
+    given = {name for name, value in ctx.params.items() if value}
+    if "plugin" in given and given & {"nodes", "as_json", "why"}:
+        raise click.UsageError("--plugin cannot be used with NODE, --json or --why", ctx)
+    if "timeout" in given and "plugin" not in given:
+        raise click.UsageError("--timeout can only be used with --plugin", ctx)
 
 
 @click.command(cls=PluginCommand)
@@ -86,300 +80,55 @@ def status(
     With NODE, as you type it for `ssh`, no cluster.toml is needed. With -c FOLDER, it prints one line for each
     cluster, the worst first.
 
+    If the supervisors on the nodes see nothing wrong, it shows their verdict at once, with its age. --why, --layers and
+    --json always look at the nodes.
+
     It changes nothing. The exit code is 6 if a node cannot be reached, and else 10 if there is a danger."""
-    path = obj["config"] or Path("cluster.toml")
+    path, began = obj["config"] or Path("cluster.toml"), time.monotonic()
+    may_ask = not (nodes or as_json or why or layers or is_folder(path))
+    verdict = _ask_supervisors(obj, SHARE_OF_TIMEOUT * (timeout or math.inf)) if may_ask else None
+    if verdict is not None and verdict.texts is not None:
+        click.echo(_plugin_line(verdict.texts, verdict.age, began) if plugin else _lines(verdict.texts, verdict))
+        return 0
     if plugin:
         from orchestrator.cli.status_plugin import run_plugin
 
-        return run_plugin(path, timeout)
-    if is_folder(path) and not nodes:
-        return _status_of_folder(path, as_json, why)
-    config = anyio.run(_discover_config_from_nodes, nodes) if nodes else read_config(obj)
-    facts, probed, activities = anyio.run(_read_facts_with_checks, config, as_json)
-    verified = _read_verify_results(config, facts)
-    if as_json:
-        click.echo(json.dumps(status_to_json(config, facts, verified, nodes, probed), indent=2))
-    else:
-        print_status(config, facts, verified, nodes, probed, why=why, layers=layers, activities=activities)
-    return status_exit_code(facts, (*cluster_health(config, facts, probed).alarms, *probed))
+        return run_plugin(path, timeout, began)
+    from orchestrator.cli.status_report import look_and_print
+
+    return look_and_print(obj, nodes, as_json=as_json, why=why, layers=layers)
 
 
-def print_status(
-    config: Config,
-    facts: ClusterFacts,
-    verified: Mapping[str, VerifyResult],
-    typed: tuple[str, ...] = (),
-    probed: tuple[Problem, ...] = (),
-    *,
-    why: bool = False,
-    layers: bool = False,
-    activities: tuple[str, ...] = (),
-) -> None:
-    """Print the status as text. `activities`: those that the probes have seen. The other arguments are those of
-    `status_to_json`."""
-    from orchestrator.render import (
-        make_console,
-        print_cluster_state,
-        print_findings,
-        print_next_step,
-        print_problems_of_status,
-        print_wrapped,
-    )
+def _ask_supervisors(obj: dict[str, Path | None], seconds: float) -> Verdict | None:
+    async def ask(config: Config) -> Verdict | None:
+        async with own_transport(config) as transport:
+            with anyio.move_on_after(seconds):
+                return await read_verdict(config, transport)
+        return None
 
-    advice = _next_step_advice(config, facts, typed, probed)
-    unprepared = {one.about for one in probed if one.kind is UNPREPARED}
-    has_drbd = any(side.configured for node in facts.nodes for _, side in node.sides)
-    alarms: tuple[Problem, ...] = ()
-    if unprepared == set(config.node_names) and not (has_drbd or why or layers):
-        click.echo("No files are served.")
-    else:
-        alarms, brief = cluster_health(config, facts).alarms, not (why or layers or config.cluster.uses_cman)
-        print_cluster_state(config, facts, sys.stdout, why=why, brief=brief, listed=alarms)
-    for name in config.resource:
-        if name in verified and is_verify_result_current(verified[name], config, facts):
-            click.echo(add_current_config_flag(format_last_verify(verified[name])))
-    if successes := last_successes(facts):
-        times = {job.replace("-", " "): datetime.fromtimestamp(at).astimezone() for job, at in successes.items()}
-        print_wrapped(
-            make_console(sys.stdout), " ".join(f"Last {job}: {at:%Y-%m-%d %H:%M}." for job, at in times.items())
-        )
-    if config.backup.repository and "backup" not in successes and any(node.records for node in facts.nodes):
-        click.echo("The nodes have no record of a backup yet.")
-    for activity in activities:
-        print_wrapped(make_console(sys.stdout), f"{activity}.")
-    print_problems_of_status(alarms, probed, sys.stdout)
-    if gaps := gaps_among(probed):
-        print_findings(gaps, sys.stdout)
-    print_next_step(advice, sys.stdout)
-
-
-async def _discover_config_from_nodes(nodes: tuple[str, ...]) -> Config:
-    from orchestrator.cli.discover import discover_cluster
-
-    return (await discover_cluster(nodes, wait=False))[0]
-
-
-async def _read_facts_with_checks(
-    config: Config, quiet: bool
-) -> tuple[ClusterFacts, tuple[Problem, ...], tuple[str, ...]]:
-    look = ImpatientLook(config)
-    facts = await (look.read_facts() if quiet else run_with_passing_lines(look.lines_so_far, look.read_facts))
-    return facts, look.probed, look.activities
-
-
-def _read_verify_results(config: Config, facts: ClusterFacts) -> Mapping[str, VerifyResult]:
-    """Return the newest verify result of each resource, from this machine's journal or from a node."""
-    verifications = VerifyResultReader(journal_path(config))
     try:
-        verifications.read_new_records()
-    except OSError as error:
-        click.echo(f"The result of the last verify cannot be read: {error.filename}: {error.strerror}", err=True)
-    found = (*last_verifies(facts).values(), *verifications.last.values())
-    return {one.resource: one for one in sorted(found, key=lambda one: one.at)}
+        config = load_named_config(obj)
+        return anyio.run(ask, config) if config.supervise.on_nodes else None
+    except ConfigError:  # the look names it, in the form that was asked for
+        return None
 
 
-def _status_of_folder(folder: Path, as_json: bool, why: bool) -> int:
-    from orchestrator.cli.overview import Overview, row_from_facts, show_overview
-    from orchestrator.render.overview import ClusterRow
+def _plugin_line(texts: StatusTexts, age: float, began: float) -> str:
+    text, _, data = sanitize_text(texts.plugin).partition(" | ")
+    return f"{text} (seen {age:.0f} s ago) | {data} age={age:.0f}s;;;0 time={time.monotonic() - began:.3f}s;;;0"
 
-    if why:
-        raise click.UsageError("--why is about one cluster. Name its file with -c, not the folder")
 
-    async def make_row(written: Config) -> ClusterRow:
-        config = await complete_config_from_nodes(written)
-        facts, probed, _ = await _read_facts_with_checks(config, quiet=True)
-        row = row_from_facts(config, facts, probed=probed)
-        row = evolve(row, exit_code=status_exit_code(facts, (*row.health.alarms, *probed)))
-        if not as_json:
-            return row
-        return evolve(
-            row, details={"status": status_to_json(config, facts, _read_verify_results(config, facts), (), probed)}
+def _lines(texts: StatusTexts, verdict: Verdict) -> str:
+    zone = timezone(timedelta(seconds=verdict.utc_offset))
+    times = f" Its times are in {zone}." * (verdict.utc_offset != own_utc_offset())
+    age = f"The supervisors saw this {verdict.age:.0f} s ago.{times} To look again: orchestrate status --why"
+    lines = [(add_current_config_flag(sanitize_text(line)), style) for line, style in (*texts.lines, (age, ""))]
+    if not sys.stdout.isatty():
+        return "\n".join(line for line, _ in lines)
+    width, has_colour = shutil.get_terminal_size().columns, "NO_COLOR" not in os.environ
+    return "\n".join(
+        click.style(
+            wrap_to_width(line, width), "yellow" if has_colour and "yellow" in style else None, bold="bold" in style
         )
-
-    return show_overview(Overview.read(folder), make_row, "status", as_json)
-
-
-def _next_step_advice(
-    config: Config, facts: ClusterFacts, nodes: tuple[str, ...], probed: tuple[Problem, ...]
-) -> Advice | None:
-    """Return the advice on what to type next. `nodes`: the nodes that were typed in place of a cluster.toml. Most
-    commands need that file."""
-    advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), probed)
-    advice = self_repair_seen(build_forecaster(config, facts)).next_step(advice)
-    if advice is None or not nodes:
-        return advice
-    if advice.command[:2] == STATUS:
-        return evolve(advice, command=(*advice.command, *nodes))
-    if add_config_flag_to_commands(str(advice), config.path) == str(advice) and "cluster.toml" not in str(advice):
-        return advice
-    file = GIVEN_CONFIG_PATH.get() or Path("cluster.toml")
-    free = next(
-        path for number in count() if not (path := file.with_stem(f"{file.stem}-{number}") if number else file).exists()
+        for line, style in lines
     )
-    named = () if free == Path("cluster.toml") else ("-c", str(free))
-    return Advice(
-        f"to write the {free} that the repair needs, without changing anything on the nodes",
-        orchestrate_command(*named, "init", *nodes),
-    )
-
-
-def is_verify_result_current(found: VerifyResult, config: Config, facts: ClusterFacts) -> bool:
-    """Whether a verify result still holds. A result with differing blocks always holds. A clean result holds only while
-    both copies are connected and in sync."""
-    return (
-        bool(found.blocks)
-        or diagnose_worst_node_pair(facts, config.wanted_resource_state(found.resource)).kind is Cause.HEALTHY
-    )
-
-
-def _seconds_since(node: NodeFacts, since: float | None) -> float | None:
-    return None if since is None else round(max(0.0, node.ended - since), 1)
-
-
-def format_last_verify(found: VerifyResult) -> str:
-    """The result of the last verify, on one line."""
-    when = datetime.fromtimestamp(found.at).astimezone().isoformat(" ", "seconds")
-    wrong = f"{found.blocks} blocks differ: {found.repair_instructions}"
-    return f"{found.resource}: last verified {when}: {wrong if found.blocks else 'both copies are the same'}"
-
-
-def _side_to_json(side: ResourceOnNode) -> dict[str, object]:
-    return {
-        "role": side.role.value,
-        "disk": side.disk.value,
-        "connection": side.connection.value,
-        "replication": side.replication.value,
-        "out_of_sync": side.out_of_sync,
-        "size": side.volume.size,
-        "identifiers": str(side.identifiers) if side.identifiers else None,
-        "trouble": side.peer_device.trouble.text if side.peer_device.trouble else None,
-        "quorum": side.volume.quorum if side.on_no_quorum else None,
-    }
-
-
-def _resync_to_json(resync: RunningResync) -> dict[str, object]:
-    seconds = resync.estimate.seconds_left
-    return {
-        "good_copies": list(resync.sources),
-        "target": resync.target,
-        "left": resync.estimate.left,
-        "rate": resync.estimate.rate,
-        "seconds_left": None if seconds is None else round(seconds),
-    }
-
-
-def _volumes_to_json(facts: ClusterFacts, wanted: WantedResource) -> dict[str, object]:
-    """Return the state of each volume by its number, with the keys that a resource has in the JSON."""
-    pairs = {
-        number: worst_pair(view, wanted, RunLedger())
-        for number, view in zip(volume_numbers(facts, wanted.name), facts_per_volume(facts, wanted.name), strict=True)
-    }
-    return {
-        str(number): {
-            "state": shown_state(pair).value,
-            "handshake": pair.predicted_handshake.verdict.value,
-            "sides": {side.node: _side_to_json(side) for side in pair.sides},
-        }
-        for number, pair in pairs.items()
-    }
-
-
-def status_to_json(
-    config: Config,
-    facts: ClusterFacts,
-    verified: Mapping[str, VerifyResult],
-    typed: tuple[str, ...] = (),
-    probed: tuple[Problem, ...] = (),
-) -> dict[str, object]:
-    """The output of `--json`. Sizes and out-of-sync are KiB; `seconds` counts from when something began to hang or to
-    wait. None: not known. `typed`: the nodes that were typed in place of a cluster.toml. `probed`: what
-    the probes have found."""
-    nodes = {
-        node.name: {
-            "state": node.state.value,
-            "why": node.why or None,
-            "maintenance": node.maintenance or None,
-            "drbd": node.version or None,
-            "boot_id": node.boot_id,
-            "layers": {fact.name: fact.state.value for fact in node.layers},
-            "smb_sessions": node.sessions,
-            "not_up": {fact.name: fact.detail for fact in node.layers if fact.state is not Layer.UP},
-            "hung": {
-                fact.name: {"why": fact.detail, "seconds": _seconds_since(node, fact.since)}
-                for fact in node.layers
-                if fact.state is Layer.HUNG
-            },
-            "fencing": [
-                {"node": one.victim, "seconds": _seconds_since(node, one.since), "said": one.said}
-                for one in node.fencing
-            ],
-        }
-        for node in facts.nodes
-    }
-    goal = config.build_goal(Direction.UP)
-    resyncs = running_resyncs(goal, facts)
-    resources: dict[str, object] = {}
-    for name in config.resource:
-        wanted = config.wanted_resource_state(name)
-        pair, *others = pairs_worst_first(facts, wanted)
-        found = diagnose_worst_node_pair(facts, wanted)
-        last = verified.get(name)
-        manager = find_resource_manager(facts, name)
-        volumes = {"volumes": _volumes_to_json(facts, wanted)} if volume_numbers(facts, name) else {}
-        resources[name] = {
-            "verified": {"at": last.at, "node": last.node, "blocks": last.blocks} if last is not None else None,
-            "state": shown_state(pair).value,
-            "managed_by": manager.fact.program if manager is not None else None,
-            "handshake": pair.predicted_handshake.verdict.value,
-            "diagnosis": {
-                "kind": found.kind.value,
-                "summary": found.summary,
-                "type_next": add_current_config_flag(found.advice_text) or None,
-                "evidence": list(found.evidence),
-            },
-            "sides": {node: _side_to_json(facts.node(node).side(name)) for node in wanted.nodes},
-            "resync": _resync_to_json(resyncs[name]) if name in resyncs else None,
-            **volumes,
-            **(
-                {
-                    "links": [
-                        {"nodes": [side.node for side in one.sides], "state": shown_state(one).value}
-                        for one in (pair, *others)
-                    ]
-                }
-                if others
-                else {}
-            ),
-        }
-    answer = Assessment(goal, facts).serving
-    moving = {
-        "services": {one.name: {"node": one.node, "runs": one.runs, "why": one.why or None} for one in answer.services},
-    }
-    ready = {**forecasts_to_json(config, facts), "drill": drill_to_json(last_drill(facts))}
-    told = {"answer": answer.answer.value, "nodes": list(answer.nodes), "summary": answer.summary}
-    watching = supervisor_status_of_nodes(facts, config_digest(config))
-    advice = advice_to_json(_next_step_advice(config, facts, typed, probed), None if typed else config.path)
-    return {
-        "cluster": config.cluster.name,
-        "served": told,
-        "nodes": nodes,
-        "resources": resources,
-        **(moving if config.has_services else {}),
-        **(ready if config.above_drbd else {}),
-        **addresses_to_json(config, facts),
-        "supervisor": {"watches": watching.watched, "same_file": watching.same_file},
-        "differences": [
-            {"kind": one.code, "resource": one.subject.resource, "node": one.subject.node, "summary": one.evidence}
-            for one in find_differences(goal, facts)
-            if isinstance(one.subject, SideOf)
-        ],
-        "alarms": [
-            {**finding_to_json(one, config.path), "about": one.about, "severity": one.severity.value}
-            for one in cluster_health(config, facts, probed).alarms
-        ],
-        "room": {one.name: {"node": one.node, **asdict(one.room)} for one in file_system_rooms(goal, facts)},
-        **({"jobs": jobs} if (jobs := list(map(job_to_json, unfinished_jobs(facts)))) else {}),
-        **({"last_success": successes} if (successes := last_successes(facts)) else {}),
-        **({"symptoms": [finding_to_json(one, config.path) for one in probed]} if probed else {}),
-        "advice": advice,
-    }

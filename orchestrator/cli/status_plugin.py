@@ -37,12 +37,17 @@ def plugin_line(level: HealthLevel, text: str, data: Sequence[str] = ()) -> str:
     return f"DRBD {level.name} - {shown}" + (f" | {' '.join(data)}" if data else "")
 
 
-def cluster_plugin_line(row: ClusterRow, facts: ClusterFacts | None, seconds: float) -> str:
-    """For one cluster. `facts`: None if its nodes were not asked."""
+def cluster_plugin_text(row: ClusterRow, facts: ClusterFacts | None, *more: str) -> str:
+    """For one cluster. `facts`: None if its nodes were not asked. `more`: further values."""
     health = row.health
     served = f" (served: {health.served.value})" if health.served and health.level is not HealthLevel.OK else ""
-    data = [*(_cluster_data(row, facts) if facts is not None else ()), _time_data(seconds)]
+    data = [*(_cluster_data(row, facts) if facts is not None else ()), *more]
     return plugin_line(health.level, f"{row.name}{served}: {row.summary}", data)
+
+
+def cluster_plugin_line(row: ClusterRow, facts: ClusterFacts | None, seconds: float) -> str:
+    """The same, with the time that the plugin has taken."""
+    return cluster_plugin_text(row, facts, _time_data(seconds))
 
 
 def folder_plugin_line(rows: Sequence[ClusterRow], seconds: float) -> str:
@@ -89,12 +94,11 @@ FIRST_LOOK_SHARE = 0.6
 """Of the time limit. The rest is for a second look at the nodes that answer, and for the checks of services."""
 
 
-def run_plugin(path: Path, timeout: float | None) -> int:
-    """Print the line for a file or a folder, and return the plugin's exit code."""
-    began = time.monotonic()
+def run_plugin(path: Path, timeout: float | None, began: float) -> int:
+    """Print the line for a file or a folder, and return the plugin's exit code. `began`: by the monotonic clock."""
     try:
         overview = Overview.read(path)
-        seen = anyio.run(_ask_within, overview, timeout or TIMEOUT_SECONDS)
+        seen = anyio.run(_ask_within, overview, timeout or TIMEOUT_SECONDS, time.monotonic() - began)
         rows, seconds = worst_first(overview.rows.values()), time.monotonic() - began
         line = (
             folder_plugin_line(rows, seconds)
@@ -113,13 +117,14 @@ def print_unknown(why: str) -> int:
     return PLUGIN_EXIT_CODES[HealthLevel.UNKNOWN]
 
 
-async def _ask_within(overview: Overview, seconds: float) -> dict[Path, ClusterFacts]:
-    """Give every cluster its row within `seconds`. Returns the facts of each cluster whose facts were read in time."""
+async def _ask_within(overview: Overview, seconds: float, used: float) -> dict[Path, ClusterFacts]:
+    """Give every cluster its row within `seconds`, of which some are `used`.
+    Returns the facts of each cluster whose facts were read in time."""
     seen: dict[Path, ClusterFacts] = {}
 
     async def make_row(written: Config) -> ClusterRow:
         config = await complete_config_from_nodes(written)
-        look = ImpatientLook(config, FIRST_LOOK_SHARE * seconds)
+        look = ImpatientLook(config, FIRST_LOOK_SHARE * (seconds - used))
         seen[config.path] = await look.read_facts()
         row = row_from_facts(config, seen[config.path], probed=look.probed)
         if look.unanswered and row.health.level is HealthLevel.OK:
@@ -127,38 +132,9 @@ async def _ask_within(overview: Overview, seconds: float) -> dict[Path, ClusterF
             return evolve(row, health=evolve(row.health, level=HealthLevel.UNKNOWN, summary=why))
         return row
 
-    with anyio.move_on_after(seconds):
+    with anyio.move_on_after(seconds - used):
         await overview.ask_all(make_row)
     late = ClusterHealth(HealthLevel.UNKNOWN, f"no result within {seconds:g} s")
     for config in overview.waiting:
         overview.rows[config.path] = ClusterRow(config.path, config.cluster.name, late)
     return seen
-
-
-# A command that has --plugin. With that option wrong usage is UNKNOWN, because exit code 2 would mean CRITICAL.
-
-
-class PluginCommand(click.Command):
-    """See the module."""
-
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """See click.Command."""
-        plugin = "--plugin" in args
-        try:
-            rest = super().parse_args(ctx, args)
-            if not ctx.resilient_parsing:
-                _require_fitting_options(ctx)
-        except click.UsageError as error:
-            if not plugin:
-                raise
-
-            ctx.exit(print_unknown(error.format_message()))
-        return rest
-
-
-def _require_fitting_options(ctx: click.Context) -> None:
-    given = {name for name, value in ctx.params.items() if value}
-    if "plugin" in given and given & {"nodes", "as_json", "why"}:
-        raise click.UsageError("--plugin cannot be used with NODE, --json or --why", ctx)
-    if "timeout" in given and "plugin" not in given:
-        raise click.UsageError("--timeout can only be used with --plugin", ctx)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import linecache
 import sys
+from collections.abc import Mapping
 from pathlib import Path
 
 import anyio
@@ -26,13 +27,16 @@ from orchestrator.errors import OrchestrateError
 from orchestrator.logs import BackgroundLogWriter, LogFormat
 from orchestrator.node.lease import own_holder_id
 from orchestrator.node.look_at_all import look_at_all_nodes
+from orchestrator.node.verdict import StatusTexts
 from orchestrator.probes.all_probes import alarms_among, ask_probes
 from orchestrator.probes.probe import Question
 from orchestrator.supervisor.daemon import SupervisorDaemon, load_all_configs
 from orchestrator.text.wrap_text import one_sentence_per_line
+from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
 from states.model.problem import Problem
 from states.model.state_enums import Direction
+from states.model.verify_record import VerifyResult
 from states.planning.repair.limits import RepairHistory
 from states.planning.repair.plan import SupervisorDecision
 from states.watch.supervisor_decision import decide_alarms_and_repair
@@ -92,7 +96,16 @@ def supervise(
     linecache.clearcache()  # the source attrs has written for every class: 0.7 MiB that nobody reads
     with owner_only_umask(), BackgroundLogWriter(sys.stderr, form) as told:
         anyio.run(
-            SupervisorDaemon(paths, make_transport, journal_path, own_holder_id(), wall_clock, told.log, standby).run
+            SupervisorDaemon(
+                paths,
+                make_transport,
+                journal_path,
+                own_holder_id(),
+                wall_clock,
+                told.log,
+                standby,
+                describe=_describe_status,
+            ).run
         )
     return 0
 
@@ -194,3 +207,11 @@ def format_alarm(alarm: Problem) -> str:
     return f"{alarm.severity.value}: {alarm.what} ({alarm.code}){evidence}" + (
         f"\n    {one_sentence_per_line(alarm.remedy, ' ' * 4)}" if alarm.remedy else ""
     )
+
+
+def _describe_status(
+    config: Config, facts: ClusterFacts, verified: Mapping[str, VerifyResult], activities: tuple[str, ...]
+) -> StatusTexts | None:
+    from orchestrator.cli.status_report import describe_healthy_pair  # only a leader on a node needs that memory
+
+    return describe_healthy_pair(config, facts, verified, activities)

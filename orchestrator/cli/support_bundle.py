@@ -137,7 +137,7 @@ def support_bundle(obj: dict[str, Path | None], to: Path | None, offline: bool, 
     parts are missing."""
     path, now = obj["config"] or Path("cluster.toml"), datetime.fromtimestamp(wall_clock(), UTC)
     parsed = parse_config_leniently(path)
-    config, usable = parsed.config, all(one in parsed.refused for one in parsed.mistakes)
+    config, usable = parsed.config, not parsed.mistakes
     label = f"orchestrate-{_as_file_name(config.cluster.name or path.stem)}-{now:%Y%m%d-%H%M%S}"
     target = to or Path(f"{label}.tar.gz")
     bundle = _Bundle(SecretRedactor((*command_lines(config), *SecretRedactor.from_config(config).known)))
@@ -185,7 +185,7 @@ def _new_private_file(path: Path) -> Iterator[io.BufferedWriter]:
 
 def _collect_from_this_machine(bundle: _Bundle, parsed: ParsedConfig) -> None:
     config = parsed.config
-    if all(one in parsed.refused or isinstance(one, UnreadSecretMistake) for one in parsed.mistakes):
+    if all(isinstance(one, UnreadSecretMistake) for one in parsed.mistakes):
         bundle.files["config.json"] = bundle.to_json(config_without_secrets(config), indent=1)
     else:  # the secret of a misspelt key may have been read into another key
         bundle.missing["config.json"] = f"{config.path} has mistakes"

@@ -16,7 +16,7 @@ from rich.live import Live
 
 from orchestrator.cli.common import SUDO_PASSWORD, connect_to_nodes, read_config, wall_clock
 from orchestrator.cli.overview import Overview, exit_code_for_rows
-from orchestrator.cli.status import status_to_json
+from orchestrator.cli.status_report import status_to_json
 from orchestrator.cli.watch_folder import FolderPage, FolderWatch
 from orchestrator.config import Config
 from orchestrator.config.folder import is_folder

@@ -1,8 +1,7 @@
-"""Reads the text of a cluster.toml in the encodings that editors save."""
+"""Reads the text of a cluster.toml, as editors save it."""
 
 from __future__ import annotations
 
-import codecs
 import os
 import re
 from pathlib import Path
@@ -11,7 +10,6 @@ from orchestrator.config.key_locations import TOKEN
 from orchestrator.errors import ConfigError
 
 MOST_BYTES = 1 << 20
-BYTE_ORDER_MARKS = ((codecs.BOM_UTF8, "utf-8"), (codecs.BOM_UTF16_LE, "utf-16-le"), (codecs.BOM_UTF16_BE, "utf-16-be"))
 DOUBLE, SINGLE = "\u201c\u201d\u201e\u201f\u2033", "\u2018\u2019\u201a\u201b\u2032"
 """Quotes that a word processor or a web page writes in place of " and '."""
 QUOTED = re.compile(f"[{DOUBLE}]([^\"\\\\\n{DOUBLE}]*)[{DOUBLE}]|[{SINGLE}]([^'\n{SINGLE}]*)[{SINGLE}]")
@@ -21,8 +19,8 @@ BLANKS = re.compile("[\u00a0\u2000-\u200b\u202f\u205f\u2060\u3000\ufeff]")
 """Blanks that are no blanks to TOML, and look like one."""
 
 
-def read_config_text(path: Path) -> tuple[str, str]:
-    """The text with \\n at the end of its lines, and the encoding if it was guessed, else "". Raises ConfigError."""
+def read_config_text(path: Path) -> str:
+    """The text with \\n at the end of its lines. Raises ConfigError."""
     try:
         with path.open("rb") as file:
             data = file.read(MOST_BYTES + 1)
@@ -40,28 +38,18 @@ def read_config_text(path: Path) -> tuple[str, str]:
             f"{path} is larger than {MOST_BYTES >> 20} MiB, so it is no cluster.toml\n"
             "  To use another file: orchestrate -c FILE ..."
         )
-    text, guessed = decode_guessing_encoding(data)
-    return text.replace("\r\n", "\n").replace("\r", "\n"), guessed
+    return decode_utf8(data, str(path), "UTF-8").replace("\r\n", "\n").replace("\r", "\n")
 
 
-def decode_guessing_encoding(data: bytes) -> tuple[str, str]:
-    """The text of a file, and its encoding if neither a mark nor valid UTF-8 proves it.
-
-    charset_normalizer is not used, because it takes valid UTF-8 with a password such as "€aéc" for Windows-1252.
-    """
-    for mark, encoding in BYTE_ORDER_MARKS:
-        if data.startswith(mark):
-            return data[len(mark) :].decode(encoding, errors="replace"), ""
-    if b"\0" in data[:2]:
-        return data.decode("utf-16-be" if data[0] == 0 else "utf-16-le", errors="replace"), ""
+def decode_utf8(data: bytes, source: str, format_name: str) -> str:
+    """`format_name`: what the program that has saved the file calls UTF-8. Raises ConfigError."""
     try:
-        return data.decode("utf-8"), ""
-    except UnicodeDecodeError:
-        pass
-    try:
-        return data.decode("cp1252"), "Windows-1252"
-    except UnicodeDecodeError:  # five bytes mean nothing there
-        return data.decode("latin-1"), "Latin-1"
+        return data.decode("utf-8-sig")
+    except UnicodeDecodeError as error:
+        line = error.object.count(b"\n", 0, error.start) + 1
+        raise ConfigError(
+            f"{source} is not saved as UTF-8, as its line {line} shows\n  Save it as {format_name}"
+        ) from error
 
 
 def join_multiline_inline_tables(text: str) -> str:

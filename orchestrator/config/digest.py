@@ -15,7 +15,7 @@ from orchestrator.config.sections import Config, ResourceSection
 from orchestrator.text.redact import UNREAD_PREFIX
 
 MACHINE_LOCAL_KEYS = {
-    "Config": {"ssh", "path", "given", "ssh_given", "found", "assumed", "kept", "resource"},
+    "Config": {"ssh", "path", "given", "ssh_given", "found", "resource"},
     "ClusterSection": {"journal", "shared"},
     "NodeSection": {"port", "legacy"},
     "SuperviseSection": {"listen", "page"},

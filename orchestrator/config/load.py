@@ -9,6 +9,12 @@ from typing import Any
 from attrs import frozen
 
 from orchestrator.config.decode_and_normalize import read_config_text
+from orchestrator.config.doubtful_values import (
+    missing_fencing_warnings,
+    sample_password_problems,
+    unexpanded_variable_warnings,
+    unusable_address_problems,
+)
 from orchestrator.config.errors import ConfigMistake, ConfigMistakesError
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.key_locations import KeyLocator
@@ -16,15 +22,13 @@ from orchestrator.config.normalize_addresses_and_names import normalize_node_nam
 from orchestrator.config.section_builder import MOST_MISTAKES, SectionBuilder
 from orchestrator.config.sections import Config
 from orchestrator.config.shared_settings import read_shared_settings
-from orchestrator.config.tolerated_mistakes import (
-    missing_fencing_warnings,
-    sample_password_problems,
-    unexpanded_variable_warnings,
-    unusable_address_problems,
-)
 from orchestrator.config.toml_syntax_errors import read_toml_leniently
-from orchestrator.config.validate import MOST_RESOURCES, find_config_problems, found_by_subjects
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.config.validate import MOST_RESOURCES, find_config_problems
+from orchestrator.subjects.adoption import validate as adoption_validate
+from orchestrator.subjects.exports import validate as exports_validate
+from orchestrator.subjects.service import validate as service_validate
+from orchestrator.subjects.shares import validate as shares_validate
+from orchestrator.subjects.versions import validate as versions_validate
 
 MOST_SECTIONS = {"node": 32, "resource": MOST_RESOURCES, "filesystem": MOST_RESOURCES, "service": MOST_RESOURCES}
 """DRBD connects 32 nodes at most, and each file system or service has a resource of its own."""
@@ -34,34 +38,28 @@ MOST_SECTIONS = {"node": 32, "resource": MOST_RESOURCES, "filesystem": MOST_RESO
 class ParsedConfig:
     """What a cluster.toml says. With `mistakes`, `config` has only what could be read: show it, and do not act on it.
 
-    `notes`: what was read although the manual has another way to write it. `refused`: those of the mistakes that
-    earlier releases accepted, and that keep no command from running."""
+    `notes`: what was read although the manual has another way to write it."""
 
     config: Config
     mistakes: tuple[ConfigMistake, ...]
     notes: tuple[ConfigMistake, ...]
-    refused: tuple[ConfigMistake, ...] = ()
 
 
-def load(path: Path) -> Config:
-    """Read and check a cluster.toml. Raises ConfigError, which names every mistake."""
-    found = parse_config_leniently(path)
-    mistakes = tuple(one for one in found.mistakes if one not in found.refused)
-    if mistakes:
-        raise ConfigMistakesError(path, mistakes)
+def load(path: Path, text: str | None = None) -> Config:
+    """Read and check a cluster.toml. `text`: what that file is going to have. Raises ConfigError, which names every
+    mistake."""
+    found = parse_config_leniently(path, text)
+    if found.mistakes:
+        raise ConfigMistakesError(path, found.mistakes)
     return found.config
 
 
-def parse_config_leniently(path: Path) -> ParsedConfig:
+def parse_config_leniently(path: Path, text: str | None = None) -> ParsedConfig:
     """Read a cluster.toml as far as possible. Raises ConfigError only if there is no text to read, or far too much."""
-    text, guessed = read_config_text(path)
-    reading = read_toml_leniently(text)
+    reading = read_toml_leniently(read_config_text(path) if text is None else text)
     shared = read_shared_settings(path, reading)
     places, whole = shared.places, reading.whole and shared.reading.whole
     structurer = SectionBuilder(places)
-    if guessed:
-        what = f"the file is no UTF-8, and was read as {guessed}. If letters are wrong, save it as UTF-8"
-        structurer.notes.append(ConfigMistake(1, "", what))
     many = [
         shared.move_to_cluster_file(ConfigMistake(places.locate((key,)).line, key, what))
         for key, what in _section_count_problems(shared.merge_below(reading.data))
@@ -73,29 +71,27 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
         Config, data, path=path, given=_explicit_resource_keys(data), ssh_given=_explicit_ssh_keys(data), found={}
     )
     config = apply_file_server_defaults(normalize_node_name_case(config))
-    for with_defaults in exported_by_subjects("validate", "with_defaults"):
+    for with_defaults in (
+        service_validate.with_defaults,
+        versions_validate.with_defaults,
+        adoption_validate.with_defaults,
+    ):
         config = with_defaults(config)
     mistakes = [*reading.mistakes, *shared.reading.mistakes]
     lines = {one.line for one in mistakes}
     mistakes += [one for one in structurer.mistakes if one.line not in lines and (whole or not one.missing)]
-    refused: tuple[ConfigMistake, ...] = ()
     if whole:
         problems = [*find_config_problems(config), *_emptied_share_problems(data)]
+        problems += unusable_address_problems(config)
         mistakes += _mistakes_with_line_numbers(problems, places, {one.line for one in mistakes})
-        refused = tuple(
-            _mistakes_with_line_numbers(
-                [*found_by_subjects("tolerated_mistakes", config), *unusable_address_problems(config)],
-                places,
-                {one.line for one in mistakes},
-            )
-        )
     notes = (
         *structurer.notes,
         *_mistakes_with_line_numbers(
             [
                 *unexpanded_variable_warnings(config),
                 *sample_password_problems(config),
-                *found_by_subjects("warnings", config),
+                *shares_validate.warnings(config),
+                *exports_validate.warnings(config),
                 *([] if mistakes else missing_fencing_warnings(config)),
             ],
             places,
@@ -103,8 +99,8 @@ def parse_config_leniently(path: Path) -> ParsedConfig:
         ),
     )
     moved = shared.move_to_cluster_file
-    in_order = sorted(map(moved, (*mistakes, *refused)), key=lambda one: one.line)
-    return ParsedConfig(config, tuple(in_order), tuple(map(moved, notes)), tuple(map(moved, refused)))
+    in_order = sorted(map(moved, mistakes), key=lambda one: one.line)
+    return ParsedConfig(config, tuple(in_order), tuple(map(moved, notes)))
 
 
 def _section_count_problems(data: dict[str, Any]) -> list[tuple[str, str]]:

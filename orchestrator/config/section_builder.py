@@ -45,8 +45,6 @@ WORDS = {
     str: "text in quotes",
     tuple: 'a list of texts, like ["one"],',
 }
-IGNORED = ("path", "given")
-"""Names that earlier releases accepted above all sections."""
 WORDS_FOR_WHO_HAS_ACCESS = ("clients", "client", "hosts", "allow", "users", "access")
 TABLES = ("disks", "options", "fence", "volume")
 """Keys that are tables within a section, and no part of its name."""
@@ -107,9 +105,6 @@ class SectionBuilder:
         found = {key: value for key, value in table.items() if key in known}
         for key, value in table.items():
             if key in known or len(self.mistakes) >= MOST_MISTAKES:
-                continue
-            if kind is Config and key in IGNORED:
-                self.record_note((*at, key), "ignored, because it stands above all sections")
                 continue
             meant = key.removesuffix("_file") if key.removesuffix("_file") in known else closest_name(key, known)
             owners = [

@@ -11,7 +11,6 @@ from typing import Annotated, Protocol
 
 from attrs import Factory, evolve, field, frozen
 
-from orchestrator.config.assumed_default import AssumedDefault
 from orchestrator.config.resource_on_node import ResourcePlacement, VolumePlacement
 from orchestrator.config.stack_sections import (
     CorosyncSection,
@@ -327,8 +326,7 @@ class Config:
     """A whole cluster.toml. `path` is where it was read; relative paths in it start there. `given`: the keys it has for
     each resource, as `port` and `resync.rate`: what it does not name is left as a node has it. `ssh_given`: the keys it
     has in [ssh] (as "") and in each [node.NAME]: what it does not name is left to ssh's own configuration. `found`: by
-    resource and node, where the nodes' own definitions have what cluster.toml does not say. `assumed`: the safeguards
-    that it leaves to their defaults. `kept`: those that were taken back, because the nodes run without them."""
+    resource and node, where the nodes' own definitions have what cluster.toml does not say."""
 
     cluster: ClusterSection
     node: dict[str, NodeSection]
@@ -355,8 +353,6 @@ class Config:
     given: dict[str, frozenset[str]] = Factory(dict)
     ssh_given: dict[str, frozenset[str]] = Factory(dict)
     found: dict[str, dict[str, ResourcePlacement]] = Factory(dict)
-    assumed: tuple[AssumedDefault, ...] = field(default=(), kw_only=True)
-    kept: tuple[AssumedDefault, ...] = field(default=(), kw_only=True)
 
     @property
     def node_names(self) -> tuple[str, ...]:

@@ -85,7 +85,7 @@ def read_shared_settings(path: Path, own: TomlReadResult) -> SharedSettings:
 def _read_shared_file(path: Path, name: str) -> TomlReadResult:
     if "/" in name or "\0" in name:
         raise ConfigError(f"the name of a file in the same folder was expected, found {name!r}. It may be a link")
-    reading = read_toml_leniently(read_config_text(path.parent / name)[0])
+    reading = read_toml_leniently(read_config_text(path.parent / name))
     for section in UNSHARED_SECTIONS:
         if section in reading.data:
             raise ConfigError(f"{name} has [{section}], which cannot be shared. Write it into each cluster's file")
@@ -118,7 +118,7 @@ def files_with_any_text(path: Path, texts: Collection[str]) -> set[Path]:
 
 def _readable_keys(path: Path) -> dict[str, Any]:
     try:
-        return read_toml_leniently(read_config_text(path)[0]).data
+        return read_toml_leniently(read_config_text(path)).data
     except ConfigError:  # `load` reports it
         return {}
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from orchestrator.config.drbd_value_limits import resource_value_problems
 from orchestrator.config.section_introspection import numbers_out_of_range
@@ -14,7 +14,14 @@ from orchestrator.config.supervise import dns_client_address_problems, supervise
 from orchestrator.config.validate_on_nodes import on_nodes_problems
 from orchestrator.config.validate_stack import nfs_problems, rhcs_problems, stack_problems
 from orchestrator.config.validate_volumes import volume_problems
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.backup import validate as backup_validate
+from orchestrator.subjects.domain import validate as domain_validate
+from orchestrator.subjects.exports import validate as exports_validate
+from orchestrator.subjects.fencing import validate as fencing_validate
+from orchestrator.subjects.quotas import validate as quotas_validate
+from orchestrator.subjects.service import validate as service_validate
+from orchestrator.subjects.shares import validate as shares_validate
+from orchestrator.subjects.versions import validate as versions_validate
 from states.model.profiles import NO_STACK, STACKS
 
 MOST_COPIES = 3
@@ -109,6 +116,20 @@ MOST_RESOURCES = 1000
 """A look names all of them in one command, and Linux takes 128 KiB for one argument."""
 
 
+FindTexts = Callable[[Config], Iterable[str]]
+MISTAKES: tuple[FindTexts, ...] = (
+    fencing_validate.mistakes,
+    service_validate.mistakes,
+    shares_validate.mistakes,
+    domain_validate.mistakes,
+    exports_validate.mistakes,
+    quotas_validate.mistakes,
+    backup_validate.mistakes,
+)
+CONFLICTS: tuple[FindTexts, ...] = (fencing_validate.conflicts, versions_validate.conflicts)
+"""These are looked for only in a file without mistakes."""
+
+
 def find_config_problems(config: Config) -> list[str]:
     """Return every mistake in a configuration as `key: what was expected`, the most important first."""
     found = [*_node_problems(config), *numbers_out_of_range(config)]
@@ -141,7 +162,7 @@ def find_config_problems(config: Config) -> list[str]:
     found += config.ups.problems() if config.ups is not None else ()
     found += stack_problems(config)
     found += nfs_problems(config)
-    found += found_by_subjects("mistakes", config)
+    found += (text for find in MISTAKES for text in find(config))
     if config.cluster.uses_cman:
         found += rhcs_problems(config)
         found += ["backup: it needs Python 3, which the nodes of profile rhcs lack"] * bool(config.backup.repository)
@@ -151,7 +172,7 @@ def find_config_problems(config: Config) -> list[str]:
     found += dns_client_address_problems(
         config.supervise.names, {name: config.node[name].address for name in config.storage_nodes}
     )
-    found = found or [*on_nodes_problems(config), *found_by_subjects("conflicts", config)]
+    found = found or [*on_nodes_problems(config), *(text for find in CONFLICTS for text in find(config))]
     if config.supervise.layers and not found:
         found += _unknown_layer_problems(config)
     if not config.resource:
@@ -161,11 +182,6 @@ def find_config_problems(config: Config) -> list[str]:
             0, f"resource: at most {MOST_RESOURCES} [resource.NAME] were expected, found {len(config.resource)}"
         )
     return found
-
-
-def found_by_subjects(function: str, config: Config) -> list[str]:
-    """Return what this function of each subject's `validate.py` finds."""
-    return [text for find in exported_by_subjects("validate", function) for text in find(config)]
 
 
 def why_no_cluster_name(name: str, *, has_filesystem: bool) -> str:

@@ -2,39 +2,77 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from attrs import field, frozen
 
 from orchestrator.config import Config
 from orchestrator.text.node_parts import PLACES
+from orchestrator.text.node_records import RECORD_PATHS
+from states.model.change import Change
+
+TextsOnNode = Callable[[str], str]
+"""Gives the text that a node has at a path, or ""."""
+MOST_LINES_SHOWN = 3
+KEEPS_THE_CLUSTER_WHOLE = re.compile(r"ring\d_addr|cluster_name|nodeid|enable_fencing=1")
+
+
+def describe_changed_lines(file: NodeFile, on_node: TextsOnNode) -> Iterator[Change]:
+    """A file that is new, or one of our programs, needs no words."""
+    if file.ours or not on_node(file.path):
+        return
+    old, new = ([line.strip() for line in text.splitlines()] for text in (on_node(file.path), file.text))
+    gets, loses = ([f"`{line}`" for line in one if line not in other] for one, other in ((new, old), (old, new)))
+    parts = [
+        f"{verb} {', '.join(lines[:MOST_LINES_SHOWN])}{' and more' * (len(lines) > MOST_LINES_SHOWN)}"
+        for verb, lines in (("gets", gets), ("loses", loses))
+        if lines and not file.secret
+    ]
+    words = f"{file.path} {', and '.join(parts) or 'changes'}."
+    if any(KEEPS_THE_CLUSTER_WHOLE.search(line) for line in loses):
+        yield Change(
+            f"{words} A node that runs would not agree with one that starts: type `orchestrate down` first.", True
+        )
+    else:
+        yield Change(words)
 
 
 @frozen
 class NodeFile:
     """A file that a node has to have. `mode`: as chmod takes it. `secret`: its lines are never shown. `ours`: a
-    program of this package, which a newer one replaces without a question. `earlier`: what an earlier release
-    wrote, which is replaced in the same way. `is_earlier`: tells further texts of that kind."""
+    program of this package, which a newer one replaces without a question. `describe`: what changes for the owner if a
+    node gets this text."""
 
     path: str
     text: str = field(repr=False)  # with a password in it, some of them
     mode: str = "0644"
     secret: bool = False
     ours: bool = False
-    earlier: tuple[str, ...] = field(default=(), repr=False)
-    is_earlier: Callable[[str], bool] = field(default=lambda _: False, repr=False, eq=False)
+    describe: Callable[[NodeFile, TextsOnNode], Iterable[Change]] = field(
+        default=describe_changed_lines, repr=False, eq=False
+    )
 
     def matches_text(self, text: str) -> bool:
         """True if the text is as it has to be."""
-        said = text.replace(f"# {NO_DEVICES_FILE}", NO_DEVICES_FILE) if self.path == LVM_CONF else text
-        return said.strip() == self.text.strip()
+        return self._as_written(text) == self.text.strip()
 
     def may_overwrite(self, text: str) -> bool:
-        """True if the text differs and can be replaced, because no administrator wrote it."""
-        older = self.ours or text.strip() in map(str.strip, self.earlier) or is_package_default_file(self.path, text)
-        older = older or self.is_earlier(text) or (self.path == LVM_CONF and self._hides_fewer_disks(text))
-        return older and not self.matches_text(text)
+        """True if the text differs, and a supervisor may replace it, too."""
+        is_free = self.ours or is_package_default_file(self.path, text)
+        return (is_free or (self.path == LVM_CONF and self._hides_fewer_disks(text))) and not self.matches_text(text)
+
+    def record_line(self, text: str) -> str:
+        """Return the line by which the record of written files knows this text at this path."""
+        return f"{hashlib.sha256(self._as_written(text).encode()).hexdigest()} {self.path}"
+
+    def has_our_heading(self, text: str) -> bool:
+        """True if the text begins with the comment by which we sign this file."""
+        return self.text.startswith("# ") and text.strip().partition("\n")[0] == self.text.partition("\n")[0]
+
+    def _as_written(self, text: str) -> str:
+        return (text.replace(f"# {NO_DEVICES_FILE}", NO_DEVICES_FILE) if self.path == LVM_CONF else text).strip()
 
     def _hides_fewer_disks(self, text: str) -> bool:
         """True for this very file as it was before cluster.toml got another disk."""
@@ -42,6 +80,16 @@ class NodeFile:
         if has is None or wants is None or not set(has[1].split(", ")) <= set(wants[1].split(", ")):
             return False
         return self.matches_text(text.replace(has[0], wants[0]))
+
+
+def record_path(layer: str) -> str:
+    """Return where a node keeps the digests of the files of a layer, as we have last written them."""
+    return f"{RECORD_PATHS['WRITTEN_FILE']}.{layer}"
+
+
+def record_of_files(layer: str, files: Iterable[NodeFile]) -> NodeFile:
+    """The record tells an edit of cluster.toml from an edit on the node. Some digests are of passwords."""
+    return NodeFile(record_path(layer), "".join(f"{one.record_line(one.text)}\n" for one in files), "0600", secret=True)
 
 
 HIDDEN_DISKS = re.compile(r"global_filter = \[ (.*) \]$", re.MULTILINE)

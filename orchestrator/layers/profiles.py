@@ -17,7 +17,19 @@ from orchestrator.layers.layer_driver_types import (
     expected_service,
     expected_volume,
 )
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.cluster import layers as cluster_layers
+from orchestrator.subjects.ctdb import layers as ctdb_layers
+from orchestrator.subjects.domain import layers as domain_layers
+from orchestrator.subjects.exports import layers as exports_layers
+from orchestrator.subjects.fencing import layers as fencing_layers
+from orchestrator.subjects.gfs2 import layers as gfs2_layers
+from orchestrator.subjects.nfs import layers as nfs_layers
+from orchestrator.subjects.rhcs import layers as rhcs_layers
+from orchestrator.subjects.samba import layers as samba_layers
+from orchestrator.subjects.service import layers as service_layers
+from orchestrator.subjects.setup import layers as setup_layers
+from orchestrator.subjects.shares import layers as shares_layers
+from orchestrator.subjects.users import layers as users_layers
 from orchestrator.text.output_sections import OutputSections
 from states.model.facts import LayerFact
 from states.model.goal import Step
@@ -25,9 +37,21 @@ from states.model.layer_names import layer_id
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action
 
-_SUBJECTS: tuple[Subject, ...] = exported_by_subjects("layers", "SUBJECT")
+_SUBJECTS: tuple[Subject, ...] = (
+    fencing_layers.SUBJECT,
+    setup_layers.SUBJECT,
+    cluster_layers.SUBJECT,
+    gfs2_layers.SUBJECT,
+    samba_layers.SUBJECT,
+    ctdb_layers.SUBJECT,
+    shares_layers.SUBJECT,
+    users_layers.SUBJECT,
+    domain_layers.SUBJECT,
+    nfs_layers.SUBJECT,
+    exports_layers.SUBJECT,
+)
 MODERN_PROFILE = Profile("modern", tuple(sorted(_SUBJECTS, key=lambda one: not one.layers)))
-_OWN_PROFILES: list[Profile] = [make(MODERN_PROFILE) for make in exported_by_subjects("layers", "own_profile")]
+_OWN_PROFILES = (rhcs_layers.own_profile(MODERN_PROFILE), service_layers.own_profile(MODERN_PROFILE))
 PROFILES_BY_NAME = {one.name: one for one in (MODERN_PROFILE, *_OWN_PROFILES)}
 SERVICE_PROFILE = PROFILES_BY_NAME["service"]
 

@@ -26,7 +26,8 @@ from orchestrator.layers.state_reader_helpers import count_smb_sessions, missing
 from orchestrator.node.job_record import parse_jobs
 from orchestrator.node.other_managers import ConfiguredResource, find_other_cluster_managers
 from orchestrator.node.records import parse_node_records, parse_supervisor_lock
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.fencing import node_facts as fencing_node_facts
+from orchestrator.subjects.installation import node_facts as installation_node_facts
 from orchestrator.text.output_sections import OutputSections, parse_seconds
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.consent import RecoveryRecord
@@ -39,7 +40,8 @@ SCRIPT = "\n".join(
     (
         read_scripts("node/look.sh", "node/look_managers.sh", "node/look_records.sh", "node/look_supervisor_lock.sh"),
         read_scripts("node/look_job.sh", "node/load.sh", "firewall/look.sh"),
-        *exported_by_subjects("node_facts", "LOOK_SCRIPT"),
+        fencing_node_facts.LOOK_SCRIPT,
+        installation_node_facts.LOOK_SCRIPT,
         DRBD_SCRIPT,
     )
 )
@@ -52,7 +54,7 @@ FactsReader = Callable[[OutputSections], dict[str, Any]]
 
 def readers_of_subjects(config: Config | None, node: str) -> tuple[FactsReader, ...]:
     """Without a configuration, they read only what needs no comparison with it."""
-    return tuple(make(config, node) for make in exported_by_subjects("node_facts", "facts_reader"))
+    return fencing_node_facts.facts_reader(config, node), installation_node_facts.facts_reader(config, node)
 
 
 def node_facts_from_sections(

@@ -1,7 +1,9 @@
 # A unit of ours whose program and settings are in a folder. The lines above set $unit, $unit_path and $folder.
 # The unit's text has a digest of these files, and is written last.
 # Needs: node/lease.sh
-has_unit() { printf '%s' "$1" | cmp -s - "$unit_path"; } # TEXT
+has_unit() { # TEXT: with its files, and the link that starts it at boot
+	[ -d "$folder" ] && [ -L "${unit_path%/*}/multi-user.target.wants/${unit_path##*/}" ] && printf '%s' "$1" | cmp -s - "$unit_path"
+}
 
 replace_unit() { # TEXT [PATH CONTENT]...: everybody may read the files
 	local text="$1"

@@ -6,6 +6,7 @@ and the lease. An answer never says that a step "worked".
 
 from __future__ import annotations
 
+import copy
 import re
 import shlex
 from collections.abc import Callable
@@ -47,6 +48,7 @@ from orchestrator.node.lease import (
 )
 from orchestrator.node.steps import CALLS, step_shell_command, step_timeout_seconds, store_upload_command
 from orchestrator.node.steps import SCRIPT as ACT_SCRIPT
+from orchestrator.node.taking_turns import TakingTurns
 from orchestrator.node_call import call_node, script_output
 from orchestrator.remote_command import Command, CommandEffect
 from orchestrator.text.output_sections import OutputSections
@@ -70,6 +72,7 @@ from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskContents, Node
 from states.model.step_definition import WorksOn
 
+LEASE_SCRIPT = read_scripts("node/look.sh", "node/lease.sh")
 LOOK_TIMEOUT_SECONDS = 60.0
 """Seconds a look may take on the node."""
 
@@ -137,10 +140,17 @@ class NodeScriptRunner:
         looks, acts = (tuple(map(shorten_script, scripts)) for scripts in _probe_and_action_scripts(config))
         self._calls: dict[tuple[str, bool, bool], str] = {}
         self._look_script, self._script = "\n".join(looks), "\n".join((*looks, *acts, f"lease_who={shlex.quote(who)}"))
+        self._lease_script = f"{shorten_script(LEASE_SCRIPT)}\nlease_who={shlex.quote(who)}"
 
     def with_config(self, config: Config) -> NodeScriptRunner:
         """Return a runner over the same connections, for another configuration of the same nodes."""
         return NodeScriptRunner(config, self.transport, self._clock, who=self.who)
+
+    def in_turns(self) -> NodeScriptRunner:
+        """Return a runner over the same connections, for many questions at once. No take-over may use it."""
+        runner = copy.copy(self)
+        runner.transport = TakingTurns(self.transport)
+        return runner
 
     def daemon_names(self, node: str) -> tuple[str, ...]:
         """The daemons of this node's stack, as systemd names their units; of the original stack, as the kernel names
@@ -296,17 +306,19 @@ class NodeScriptRunner:
     async def try_take_lease(self, node: str, holder: str, over: str) -> NodeReply:
         """Try to take the lease without a look, because a waiting run tries often. The facts of the answer mean
         nothing."""
-        script = "\n".join((self._script, shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), over))))
+        script = "\n".join((self._lease_script, shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), over))))
         return await self._run_script_and_parse(node, script, CommandEffect.IDEMPOTENT, 20.0)
 
     async def renew_lease(self, node: str, holder: str, epoch: int) -> Outcome:
         """Renew the lease, if it is still ours. A lease that was lost or given back is not taken again."""
-        script = "\n".join((self._script, shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), "-", str(epoch)))))
+        script = "\n".join(
+            (self._lease_script, shlex.join(("lease_take", holder, str(LEASE_TTL_SECONDS), "-", str(epoch))))
+        )
         return await call_node(self.transport, node, script, effect=CommandEffect.IDEMPOTENT, limit=20.0)
 
     async def release_lease(self, node: str, holder: str) -> Outcome:
         """Give the lease back."""
-        script = "\n".join((self._script, shlex.join(("lease_drop", holder))))
+        script = "\n".join((self._lease_script, shlex.join(("lease_drop", holder))))
         return await call_node(self.transport, node, script, effect=CommandEffect.IDEMPOTENT, limit=20.0)
 
     async def clear_powered_off_marks(self, node: str, others: tuple[str, ...]) -> Outcome:

@@ -9,7 +9,14 @@ from orchestrator.drbd import steps as drbd
 from orchestrator.drbd.step_call import OutgoingStep, StepCall
 from orchestrator.layers.layer_driver_types import StepContext
 from orchestrator.remote_command import Command, CommandEffect
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.drift import steps as drift_steps
+from orchestrator.subjects.fencing import steps as fencing_steps
+from orchestrator.subjects.growth import steps as growth_steps
+from orchestrator.subjects.installation import steps as installation_steps
+from orchestrator.subjects.preparation import steps as preparation_steps
+from orchestrator.subjects.splitbrain import steps as splitbrain_steps
+from orchestrator.subjects.upgrade import steps as upgrade_steps
+from orchestrator.subjects.witness import steps as witness_steps
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.goal import Step
@@ -19,7 +26,15 @@ from states.model.step_definition import StepKind
 SCRIPT = "\n".join((read_scripts("node/lease.sh", "firewall/act.sh"), drbd.SCRIPT, read_scripts("node/records.sh")))
 """The functions that act on a node of any cluster. Those of a profile follow them."""
 CALLS: dict[StepKind, StepCall] = {
-    kind: call for calls in (drbd.CALLS, *exported_by_subjects("steps", "CALLS")) for kind, call in calls.items()
+    **drbd.CALLS,
+    **preparation_steps.CALLS,
+    **growth_steps.CALLS,
+    **drift_steps.CALLS,
+    **splitbrain_steps.CALLS,
+    **upgrade_steps.CALLS,
+    **fencing_steps.CALLS,
+    **witness_steps.CALLS,
+    **installation_steps.CALLS,
 }
 """How each kind of step is carried out."""
 UPLOAD_SECONDS = 600.0

@@ -19,7 +19,21 @@ from orchestrator.node.resync_readings import measure_resync_limits, running_res
 from orchestrator.probes.clocks import CLOCKS, wary_of_clocks
 from orchestrator.probes.left_out import LEFT_OUT
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question, is_watched
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.backup import probe as backup_probe
+from orchestrator.subjects.ctdb import probe as ctdb_probe
+from orchestrator.subjects.disk import probe as disk_probe
+from orchestrator.subjects.flusher import probe as flusher_probe
+from orchestrator.subjects.gfs2 import probe as gfs2_probe
+from orchestrator.subjects.preparation import probe as preparation_probe
+from orchestrator.subjects.quotas import probe as quotas_probe
+from orchestrator.subjects.shares import probe as shares_probe
+from orchestrator.subjects.smart import probe as smart_probe
+from orchestrator.subjects.symptoms import probe as symptoms_probe
+from orchestrator.subjects.updates import probe as updates_probe
+from orchestrator.subjects.ups import probe as ups_probe
+from orchestrator.subjects.users import probe as users_probe
+from orchestrator.subjects.verify import probe as verify_probe
+from orchestrator.subjects.versions import probe as versions_probe
 from states.health.next_kernel import NEXT_KERNEL, leaking_kernel_finding, next_kernel_finding
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
@@ -59,7 +73,21 @@ def _is_in_maintenance(facts: ClusterFacts) -> bool:
 
 
 _PLAIN_PROBES: tuple[Probe, ...] = (
-    *(one for probes in exported_by_subjects("probe", "PROBES") for one in probes),
+    *symptoms_probe.PROBES,
+    *preparation_probe.PROBES,
+    *disk_probe.PROBES,
+    *smart_probe.PROBES,
+    *verify_probe.PROBES,
+    *gfs2_probe.PROBES,
+    *ctdb_probe.PROBES,
+    *shares_probe.PROBES,
+    *flusher_probe.PROBES,
+    *users_probe.PROBES,
+    *versions_probe.PROBES,
+    *quotas_probe.PROBES,
+    *backup_probe.PROBES,
+    *updates_probe.PROBES,
+    *ups_probe.PROBES,
     Probe(
         "next kernel",
         _ask_next_kernel,
@@ -115,6 +143,7 @@ async def collect_answers(question: Question, limit: float = math.inf) -> Probed
     asked, running = [probe for probe in PROBES if question.thorough or not probe.slow], frozenset(question.running)
     answers = {probe.name: Answer(unheard=running) for probe in asked}
     failed: list[OrchestrateError] = []
+    question = evolve(question, remote=question.remote.in_turns())
 
     async def ask(probe: Probe) -> None:
         try:

@@ -7,7 +7,8 @@ from collections.abc import Iterable
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.drbd.forecasts import repair_policies
-from orchestrator.probes.all_probes import alarms_among
+from orchestrator.probes.all_probes import alarms_among, collect_answers
+from orchestrator.probes.probe import Question
 from states.model.facts import ClusterFacts
 from states.model.goal import RefusalKind, RunLedger
 from states.model.problem import Problem, Severity
@@ -32,3 +33,9 @@ def status_exit_code(facts: ClusterFacts, problems: Iterable[Problem]) -> int:
     if not all(node.reachable for node in facts.nodes):
         return RefusalKind.UNREACHABLE.value
     return DANGER_EXIT_CODE if any(one.severity is Severity.CRITICAL for one in problems) else 0
+
+
+async def find_alarms(question: Question) -> tuple[tuple[Problem, ...], tuple[str, ...]]:
+    """Ask the probes as `status` does. Returns all alarms, and the probes that have got no answer."""
+    probed = await collect_answers(question)
+    return cluster_health(question.config, question.facts, probed.problems).alarms, probed.unanswered

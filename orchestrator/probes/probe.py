@@ -10,15 +10,20 @@ from attrs import Factory, field, frozen
 from orchestrator.config import Config
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.journal import Journal
+from states.machines.kept_part import Difference
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind
 from states.model.verify_record import KnownVerifies
+
+FindAlarms = Callable[["Question"], Awaitable[tuple[tuple[Problem, ...], tuple[str, ...]]]]
+"""Asks all probes. Gives the pair's alarms, and the probes that have got no answer."""
 
 
 @frozen
 class Question:
     """All that a probe knows. `now`: seconds since the epoch. `thorough`: also find notes, which takes longer.
-    `may_repair`: a supervisor asks. `raised`: its alarms of this probe."""
+    `may_repair`: a supervisor asks. `raised`: its alarms of this probe. `after_change`: `up` has just worked on this
+    part."""
 
     remote: NodeScriptRunner
     facts: ClusterFacts
@@ -31,6 +36,8 @@ class Question:
     )
     journal: Journal | None = None  # that of the supervisor, for the jobs that a probe starts
     log: Any = None  # the same
+    find_alarms: FindAlarms | None = None  # the same
+    after_change: bool = False
 
     @property
     def config(self) -> Config:
@@ -41,6 +48,11 @@ class Question:
     def reachable(self) -> list[str]:
         """The nodes that have answered the look."""
         return [node.name for node in self.facts.nodes if node.reachable]
+
+    @property
+    def storing(self) -> list[str]:
+        """The nodes with storage that have answered the look."""
+        return [name for name in self.config.storage_nodes if name in self.reachable]
 
     @property
     def running(self) -> list[str]:
@@ -58,17 +70,22 @@ def _as_tuple(problems: Iterable[Problem]) -> tuple[Problem, ...]:
     return tuple(problems)
 
 
+def _as_differences(differences: Iterable[Difference]) -> tuple[Difference, ...]:
+    return tuple(differences)
+
+
 @frozen
 class Answer:
     """What a probe has found. `silent`: nodes or resources of which the probe has learnt nothing. `unheard`: the same,
     without the nodes that had nothing to say. `activities`: work that is under way and is no problem, in words for
-    people. `figures`: JSON for the page, by its subject."""
+    people. `figures`: JSON for the page, by its subject. `differences`: of a part that `up` keeps in place."""
 
     problems: tuple[Problem, ...] = field(default=(), converter=_as_tuple)
     silent: frozenset[str] = frozenset()
     unheard: frozenset[str] = Factory(lambda self: self.silent, takes_self=True)
     activities: tuple[str, ...] = ()
     figures: Mapping[str, object] = Factory(dict)
+    differences: tuple[Difference, ...] = field(default=(), converter=_as_differences)
 
 
 @frozen

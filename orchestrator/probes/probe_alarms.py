@@ -28,7 +28,7 @@ RETRY_SECONDS = 20.0
 @define(eq=False)
 class ProbeAlarms(WithoutCounts):
     """A listener with the alarms of one probe. `failure`: the alarm that the probe itself fails. `figures`: of its last
-    answer."""
+    answer. `last_answer`: None until the probe has answered, and after an error."""
 
     name: str
     config: Config
@@ -38,6 +38,7 @@ class ProbeAlarms(WithoutCounts):
     lasting: LastingProblems
     failure: Problem | None = None
     figures: Mapping[str, object] = field(factory=dict)
+    last_answer: Answer | None = None
     _failures: int = 0
     _snapshot: ClusterSnapshot | None = None
     _applies: bool = True
@@ -50,6 +51,11 @@ class ProbeAlarms(WithoutCounts):
     def alarms(self) -> tuple[Problem, ...]:
         """See ListenerWithAlarms."""
         return self.lasting.alarms if self.failure is None else (*self.lasting.alarms, self.failure)
+
+    @property
+    def applies(self) -> bool:
+        """Whether the probe is asked, by the last snapshot."""
+        return self._applies
 
     def on_snapshot(self, snapshot: ClusterSnapshot) -> None:
         """See SnapshotListener."""
@@ -64,6 +70,11 @@ class ProbeAlarms(WithoutCounts):
             self._ask_within(self.rule.first_after_seconds)
         self.lasting.alarms = self.rule.without_excused(self.lasting.alarms, self.config, snapshot.facts)
         self._snapshot, self._applies, self._reachable = snapshot, applies, reachable
+
+    def ask_again(self) -> None:
+        """Forget the last answer, because a command has changed the nodes since. That command may still be at work."""
+        self.last_answer = None
+        self._ask_within(RETRY_SECONDS if self._applies else math.inf)
 
     async def run(self) -> None:
         """See SnapshotListener."""
@@ -88,12 +99,13 @@ class ProbeAlarms(WithoutCounts):
             return
         answer = await self.ask(evolve(self.make_question(snapshot.facts), raised=self.lasting.alarms))
         self.failure, self._failures, self.figures = None, 0, answer.figures
+        self.last_answer = answer
         if self._applies:
             found = self.rule.without_excused(answer.problems, self.config, (self._snapshot or snapshot).facts)
             self.lasting.take_answer(found, answer.silent, anyio.current_time())
 
     def _note_failure(self, error: Exception) -> None:
-        self._failures += 1
+        self._failures, self.last_answer = self._failures + 1, None
         if self._failures > 1:
             is_ours = isinstance(error, OrchestrateError)  # the text of any other error may have a secret
             self.failure = Problem(

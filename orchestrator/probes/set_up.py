@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from functools import partial
 
 from orchestrator.config import Config
+from orchestrator.config.doubtful_values import unexpanded_variable_warnings
 from orchestrator.config.shared_settings import files_with_any_text
-from orchestrator.config.tolerated_mistakes import sample_password_problems, unexpanded_variable_warnings
 from orchestrator.names import NamePublishError, our_addresses, sorted_addresses
 from orchestrator.names.create import create_back_end
 from orchestrator.node.redacting_transport import SecretRedactor
@@ -15,7 +16,11 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each
 from orchestrator.probes.as_found import as_found_findings
 from orchestrator.probes.upkeep import upkeep_findings
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.comparison import findings as comparison_findings
+from orchestrator.subjects.domain import findings as domain_findings
+from orchestrator.subjects.shares import findings as shares_findings
+from orchestrator.subjects.snapshots import findings as snapshots_findings
+from orchestrator.tasks import at_once
 from states.health.boot_facts import BootFacts
 from states.health.cluster_findings import collect_findings
 from states.health.corosync_token import token_timeout_findings
@@ -25,7 +30,6 @@ from states.model.remedy import CHECK, Advice, advise_decision, advise_edit
 from states.model.state_enums import Direction
 
 UNEXPANDED_VARIABLE = ProblemKind("unexpanded-variable", Severity.NOTICE)
-SAMPLE_PASSWORD = ProblemKind("sample-password", Severity.WARNING)
 LEGACY_SSH = ProblemKind("legacy-ssh", Severity.NOTICE)
 SECRET_READABLE = ProblemKind("secret-readable", Severity.NOTICE)
 PAGE_ONLY_LOCAL = ProblemKind("page-only-local", Severity.NOTICE)
@@ -34,18 +38,34 @@ NAME_UNREAD = ProblemKind("name-unread", Severity.WARNING)
 STRAY_ADDRESSES = ProblemKind("stray-addresses", Severity.NOTICE)
 
 
+FindProblems = Callable[[NodeScriptRunner, ClusterFacts], Awaitable[Iterable[Problem]]]
+ON_NODES: tuple[FindProblems, ...] = (
+    upkeep_findings,
+    as_found_findings,
+    shares_findings.set_up_findings,
+    domain_findings.set_up_findings,
+    snapshots_findings.set_up_findings,
+    comparison_findings.set_up_findings,
+)
+
+
 async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> tuple[Problem, ...]:
     """Find the weak spots of cluster.toml, of this machine, and of the nodes that answer."""
-    config, boots = remote.config, await _read_boot_facts(remote, facts)
+    config = remote.config
+
+    async def ask_in_turn() -> list[Problem]:
+        return [one for find in ON_NODES for one in await find(remote, facts)]
+
+    boots, strays, on_nodes = await at_once(
+        partial(_read_boot_facts, remote, facts), partial(stray_dns_address_findings, config), ask_in_turn
+    )
     return (
         *config_warning_findings(config),
         *legacy_ssh_findings(config),
         *world_readable_findings(config),
         *status_page_access_findings(config),
-        *await stray_dns_address_findings(config),
-        *await upkeep_findings(remote, facts),
-        *await as_found_findings(remote, facts),
-        *[one for find in exported_by_subjects("findings", "set_up_findings") for one in await find(remote, facts)],
+        *strays,
+        *on_nodes,
         *corosync_token_findings(config, boots),
         *collect_findings(config.build_goal(Direction.UP), facts, boots),
     )
@@ -182,9 +202,7 @@ async def _read_boot_facts(remote: NodeScriptRunner, facts: ClusterFacts) -> tup
 
 
 def config_warning_findings(config: Config) -> Iterator[Problem]:
-    """Secrets that are published or look like variables."""
-    for text in sample_password_problems(config):
-        yield finding_from_warning(SAMPLE_PASSWORD, config, text)
+    """Secrets that look like variables."""
     for text in unexpanded_variable_warnings(config):
         yield finding_from_warning(UNEXPANDED_VARIABLE, config, text)
 

@@ -7,7 +7,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator
 from enum import Enum
 from functools import partial
-from typing import TextIO
+from typing import Any, TextIO
 
 from rich.console import Console
 from rich.table import Table
@@ -46,6 +46,7 @@ from states.machines.layer_state import effective_layer_fact, stack_with_service
 from states.machines.resource import classify_pair, worst_pair
 from states.machines.resource_pair import crash_overcount_note
 from states.model.arbiter import BY_HAND, NO_ARBITER
+from states.model.change import Change
 from states.model.drill_record import DrillResult
 from states.model.facts import ClusterFacts, NodeFacts, PendingFenceFact
 from states.model.goal import Goal, RunLedger, WantedResource
@@ -65,7 +66,7 @@ from states.rules.config_safety_rules import find_unusable_definition
 from states.rules.jobs import advice_to_give_up, seen_job, unfinished_jobs
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.supervisor_limits import TAKEN_DOWN, refuse_node_in_maintenance
-from states.subjects import exported_by_subjects
+from states.subjects.symptoms.problems import next_step_with_symptoms
 from states.watch.leadership import supervisor_status_of_nodes
 from states.watch.state_colours import (
     GOOD,
@@ -79,8 +80,24 @@ from states.watch.state_colours import (
 STYLES = {HealthColour.WELL: "green", HealthColour.BAD: "bold red", HealthColour.BETWEEN: "yellow"}
 
 
-def make_console(stream: TextIO, kind: type[Console] = Console) -> Console:
+class LineRecorder(Console):
+    """Keeps each line with its style, for another machine to print. `has_only_lines`: it got no table."""
+
+    def __init__(self) -> None:
+        super().__init__(width=200, force_terminal=False)
+        self.lines: list[tuple[str, str]] = []
+        self.has_only_lines = True
+
+    def print(self, *objects: Any, style: Any = "", **_: Any) -> None:
+        """See Console."""
+        self.has_only_lines &= all(isinstance(one, str) for one in objects)
+        self.lines += ((str(one), str(style or "")) for one in objects)
+
+
+def make_console(stream: TextIO | Console, kind: type[Console] = Console) -> Console:
     """A console that wraps nothing away when it is not a terminal."""
+    if isinstance(stream, Console):
+        return stream
     return kind(
         file=stream,
         width=None if stream.isatty() else 200,
@@ -163,7 +180,7 @@ def _print_serving(answer: ServingSummary, out: Console) -> None:
     print_wrapped(out, answer.summary, "bold" if answer.answer is ServingState.YES else "bold red")
 
 
-def print_next_step(advice: Advice | None, stream: TextIO) -> None:
+def print_next_step(advice: Advice | None, stream: TextIO | Console) -> None:
     """Print the next step, if there is one. A command prints it last."""
     out = make_console(stream)
     for line in next_step_lines(advice) if advice is not None else ():
@@ -173,7 +190,7 @@ def print_next_step(advice: Advice | None, stream: TextIO) -> None:
 def print_cluster_state(
     config: Config,
     facts: ClusterFacts,
-    stream: TextIO,
+    stream: TextIO | Console,
     *,
     why: bool = False,
     brief: bool = False,
@@ -517,12 +534,11 @@ def print_supervisor_and_next_step(
     if watching.watched is not None:
         print_wrapped(make_console(stream), watching.sentence)
     advice = next_step(config.build_goal(Direction.UP), facts)
-    for correct in exported_by_subjects("problems", "next_step_with_symptoms"):
-        advice = correct(advice, found)
+    advice = next_step_with_symptoms(advice, found)
     print_next_step(self_repair_seen(build_forecaster(config, facts)).next_step(advice), stream)
 
 
-def print_findings(found: tuple[Problem, ...], stream: TextIO) -> None:
+def print_findings(found: tuple[Problem, ...], stream: TextIO | Console) -> None:
     """Print each finding in up to three parts: what is wrong, what was seen, and what to do."""
     out = make_console(stream)
     if not found:
@@ -531,7 +547,7 @@ def print_findings(found: tuple[Problem, ...], stream: TextIO) -> None:
         _print_problem(one, out)
 
 
-def print_problems_of_status(alarms: Iterable[Problem], probed: Iterable[Problem], stream: TextIO) -> None:
+def print_problems_of_status(alarms: Iterable[Problem], probed: Iterable[Problem], stream: TextIO | Console) -> None:
     """Print each problem that is a warning or worse. An alarm gets only one line if `status` shows its evidence and
     next step anyway."""
     out = make_console(stream)
@@ -549,6 +565,18 @@ def _print_problem(one: Problem, out: Console, *, whole: bool = True) -> None:
 
 
 # -- plan --------------------------------------------------------------------------------------------------------------
+
+
+def print_changes(changes: Iterable[Change], stream: TextIO, *, marks_losses: bool = False) -> None:
+    """Print each change on a line. `marks_losses`: those that need consent come last, below a heading."""
+    out, found = make_console(stream), list(changes)
+    losses = [one for one in found if one.needs_consent and marks_losses]
+    for one in (one for one in found if one not in losses):
+        print_wrapped(out, one.words)
+    if losses:
+        print_wrapped(out, "This needs your consent:", "bold")
+    for one in losses:
+        print_wrapped(out, f"  {one.words}", "yellow")
 
 
 def print_plan(plan: Plan, stream: TextIO) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import groupby
 
 from orchestrator.config import Config, NodeSection, ResourceSection
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.fencing.validate import describe_fencing
 
 
 def config_summary_lines(config: Config) -> Iterator[str]:
@@ -37,7 +37,7 @@ def config_summary_lines(config: Config) -> Iterator[str]:
         yield f"  service {name}: on resource {service.resource or '?'}" + "".join(
             f", {part}" for part in parts if part
         )
-    yield from (f"  {summary(config)}" for summary in exported_by_subjects("validate", "summary"))
+    yield f"  {describe_fencing(config)}"
     yield f"  alerts: {_describe_alert_targets(config)}"
 
 

@@ -62,6 +62,7 @@ class ProgressScreen:
         self._log = log
         self._bars: Bars | None = None
         self._tasks: dict[str, TaskID] = {}
+        self._tenths: dict[str, int] = {}
         self._told: dict[str, ResyncProgress] = {}
 
     @property
@@ -69,6 +70,11 @@ class ProgressScreen:
         """Whether a step was sent that installs something on a node. With `on_nodes`, each change of cluster.toml needs
         such a step."""
         return any(step.kind.installs for step in self._steps.values())
+
+    @property
+    def is_open(self) -> bool:
+        """Whether a block has entered it, so that bars can be shown."""
+        return self._is_open
 
     def __enter__(self) -> Self:
         self._stages_told.clear()
@@ -170,6 +176,18 @@ class ProgressScreen:
         elif resource not in self._told or _is_line_due(self._told[resource], progress):
             self._told[resource] = progress
             self._print_unless_quiet(f"{what}: {words}")
+
+    def show_count(self, what: str, done: int, total: int) -> None:
+        """Show how far a count has come: as a bar on a terminal, and else as a line for each tenth."""
+        percent = 100 * done // max(total, 1)
+        if self._bars is not None and self._is_open:
+            if what not in self._tasks:
+                self._tasks[what] = self._bars.add_task(what, total=100, words="")
+                self._bars.start()
+            self._bars.update(self._tasks[what], completed=percent, words=f"{percent} %")
+        elif percent // 10 > self._tenths.get(what, 0):
+            self._tenths[what] = percent // 10
+            self._print_unless_quiet(f"{what}: {percent} %")
 
     def show_message(self, text: str) -> None:
         """See ProgressListener."""

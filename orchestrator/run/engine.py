@@ -42,7 +42,7 @@ from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.slow_nodes import SlowNodes
 from orchestrator.run.state_change_tracker import MoveTracker
 from orchestrator.run.step_executor import BatchResult, Saver, StepExecutor
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.symptoms.failed_step import explain_and_record_failure
 from states.diagnosis.failed_step import StepFailed
 from states.diagnosis.stuck_refusals import refusal_for_layer_timeout, refusal_for_wait_timeout
 from states.machines.layer_state import readable_layers
@@ -74,9 +74,6 @@ from states.planning.follow_up_steps import PreparedPromotion, batch_follow_up_s
 from states.planning.node_record_steps import pending_record_steps
 from states.rules.jobs import change_of_goal, without_job
 from states.watch.resync_stall import ResyncProgress
-
-FAILURE_EXPLAINERS = exported_by_subjects("failed_step", "explain_and_record_failure")
-"""They are loaded now, because the disk with the program may be what has failed."""
 
 UNSYNCED_RECORD_KINDS = frozenset({"looked", "awaits", "came", "moved", "known"})
 """Kinds of records that no decision depends on. They need not wait for the disk."""
@@ -211,9 +208,7 @@ class Engine:
         node, began = self.facts.node(failed.step.node), self._began.get(failed.step.key)
         if began is None or not node.reachable or node.to_install:
             return error
-        for explain in FAILURE_EXPLAINERS:
-            failed = await explain(self.remote, failed, began)
-        return RefusedError(failed)
+        return RefusedError(await explain_and_record_failure(self.remote, failed, began))
 
     async def _decide_and_act_loop(
         self, group: TaskGroup, send: Inbox, receive: MemoryObjectReceiveStream[Message]

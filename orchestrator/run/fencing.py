@@ -17,7 +17,7 @@ from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited
 from states.model.facts import ClusterFacts, describe_drbd_connection_to
 from states.model.goal import RefusalKind, Refused
-from states.model.remedy import Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
 
 NO_ANSWER_EXIT_CODE = 255
 ALL_OFF_EXIT_CODE = 3
@@ -55,7 +55,7 @@ async def query_power_status(remote: NodeScriptRunner, shooter: str, victim: str
 def wrong_agent_advice(victim: str) -> Advice:
     """Return the advice for a fence agent that switches something other than the node."""
     task = ManualTask(ManualTaskKind.EDIT_CONFIG, f"correct the address or the plug in [node.{victim}.fence]", victim)
-    return Advice(command=orchestrate_command("up", "--apply-config"), first=task)
+    return Advice(command=UP, first=task)
 
 
 def manual_power_off_advice(victim: str) -> Advice:

@@ -24,7 +24,7 @@ from orchestrator.run.step_executor import StepExecutor
 from orchestrator.tasks import background_tasks
 from states.history.records import Deed, DeedKind, JobEnd
 from states.model.facts import ClusterFacts
-from states.model.goal import Step
+from states.model.goal import Goal, Step
 from states.model.job import Job, JobKind
 from states.model.state_enums import Direction
 from states.model.state_table import Row, choose_row
@@ -48,9 +48,10 @@ class JobSite:
         """Return the first record of a job that begins now."""
         return Job(kind, self.holder, own_user_and_host(), int(self.clock()), node, **details)
 
-    def begin_run(self, what: str) -> StepExecutor:
-        """Write the beginning to the journal, and return what sends the steps."""
-        run_id, goal = new_run_id(self.holder, self.clock()), self.remote.config.build_goal(Direction.UP)
+    def begin_run(self, what: str, goal: Goal | None = None) -> StepExecutor:
+        """Write the beginning to the journal, and return what sends the steps. `goal`: for the rules, if it is not that
+        of a plain `up`."""
+        run_id, goal = new_run_id(self.holder, self.clock()), goal or self.remote.config.build_goal(Direction.UP)
         self.journal.write({"run": run_id, "kind": "run", "goal": what, "holder": self.holder, "job": True})
         return StepExecutor(self.remote, self.journal, goal, self.holder, run_id)
 

@@ -19,7 +19,7 @@ from states.model.quorum import is_primary_without_quorum
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, ReplicationState, Resource, Role
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
-from states.subjects import exported_by_subjects
+from states.subjects.splitbrain.table import seen_states
 from states.watch.resync_stall import ResyncProgress
 
 COPYING = frozenset({ReplicationState.SYNC_SOURCE, ReplicationState.SYNC_TARGET})
@@ -87,9 +87,9 @@ class MoveTracker:
         wrong = not pair.is_connected and self.machines.last_state(wanted.name) in HEALTHY
         if not self._should_wait_for_look(wanted.name, known=state not in UNCERTAIN_STATES, fresh=fresh, wrong=wrong):
             self._set_machine_state(wanted.name, state)
-        for find_states in exported_by_subjects("table", "seen_states") if fresh else ():
-            for machine, seen in find_states(RunState(self._goal, facts, ledger), wanted).items():
-                self._set_machine_state(machine, seen)
+        recovery = seen_states(RunState(self._goal, facts, ledger), wanted) if fresh else {}
+        for machine, seen in recovery.items():
+            self._set_machine_state(machine, seen)
 
     def _set_machine_state(self, machine: str, state: Enum) -> None:
         self.machines.record_state(machine, state, by_us=self._acting())

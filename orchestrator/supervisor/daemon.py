@@ -29,11 +29,14 @@ from orchestrator.node.follow.follower_messages import StreamBroken
 from orchestrator.node.follow.node_follower import NO_HOLDER
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.probes.all_probes import PROBES
+from orchestrator.probes.health import find_alarms
 from orchestrator.probes.probe import Question
-from orchestrator.probes.probe_alarms import create_probe_alarms
+from orchestrator.probes.probe_alarms import ProbeAlarms, create_probe_alarms
 from orchestrator.probes.viewer import ViewerProbes
 from orchestrator.run.journal import Journal, close_unfinished_steps, last_known_identifiers
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.adoption.run_surveys import survey_and_complete_config
+from orchestrator.subjects.rehearsal.supervise import rehearse_forever
 from orchestrator.subjects.verify.scheduler import VerifyScheduler
 from orchestrator.supervisor import systemd_notify
 from orchestrator.supervisor.config_change_alarm import COMPARE_SECONDS, ConfigChangeAlarm
@@ -56,6 +59,7 @@ from orchestrator.supervisor.supervisor import (
 )
 from orchestrator.supervisor.system_disk import cover_read_only_folders
 from orchestrator.supervisor.unwatched_clusters import UnwatchedReporter, config_if_alerts_usable, unwatched_with_alarm
+from orchestrator.supervisor.verdict_publisher import DescribeStatus, VerdictPublisher
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
@@ -64,7 +68,6 @@ from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.model.state_enums import Direction
 from states.model.supervisor_status import reload_advice
 from states.model.usual_errors import way_on
-from states.subjects import import_all_parts
 from states.watch.cluster_snapshot import ClusterSnapshot
 
 OLD_CONFIG_KEPT_ADVICE = "correct the file, then send SIGHUP. Until then the old configuration stays in use"
@@ -87,7 +90,8 @@ FORCE_CLOSE_SECONDS = 0.75
 class SupervisorDaemon:
     """The process that runs one supervisor for each cluster. `paths`: cluster.toml files. `transport`, `journal`: how a
     cluster's nodes are reached, and where its journal is. `holder`: this process, as leases name it. `clock`: seconds
-    since the epoch. `log`: a structlog logger. `standby`: do not end when other supervisors watch every cluster."""
+    since the epoch. `log`: a structlog logger. `standby`: do not end when other supervisors watch every cluster.
+    `describe`: makes the texts of a verdict."""
 
     paths: tuple[Path, ...]
     transport: Callable[[Config], Transport]
@@ -97,6 +101,7 @@ class SupervisorDaemon:
     log: Any
     standby: bool = False
     host: str = field(factory=socket.gethostname)
+    describe: DescribeStatus | None = None
     _configs: dict[Path, Config] = field(factory=dict)
     _scopes: dict[Path, anyio.CancelScope] = field(factory=dict)
     _board: SnapshotBoard = field(factory=SnapshotBoard)
@@ -114,7 +119,6 @@ class SupervisorDaemon:
     async def run(self) -> None:
         """Supervise until SIGTERM. An error in one cluster does not end the others. If no cluster is left, the last
         error is raised: ConfigError, JournalError, or LeaseHeldError if another supervisor watches."""
-        import_all_parts()
         try:
             self._configs = load_all_configs(self.paths, self._report_bad_config)
         except ConfigError:
@@ -322,8 +326,8 @@ class SupervisorDaemon:
         on_node = anyio.CancelScope()
         try:
             config = await self._complete_config_from_nodes(written, transport, group)
-            if config.path == NODE_CONFIG and self.host in config.storage_nodes:
-                group.start_soon(self._run_subjects_on_node, config, transport, on_node)
+            if self._is_on_node(config):
+                group.start_soon(self._rehearse_on_node, config, transport, on_node)
             while True:
                 try:
                     return await self._build_and_run_supervisor(config, written, transport, turn)
@@ -340,16 +344,17 @@ class SupervisorDaemon:
             with anyio.CancelScope(shield=True), anyio.move_on_after(CLOSE_TIMEOUT_SECONDS):
                 await transport.aclose()
 
-    async def _run_subjects_on_node(self, config: Config, transport: Transport, until: anyio.CancelScope) -> None:
+    def _is_on_node(self, config: Config) -> bool:
+        return config.path == NODE_CONFIG and self.host in config.storage_nodes
+
+    async def _rehearse_on_node(self, config: Config, transport: Transport, until: anyio.CancelScope) -> None:
         def latest() -> ClusterSnapshot | None:
             shown = self._board.shown.get(config.cluster.name)
             return shown.snapshot if shown is not None else None
 
         log = self.log.bind(cluster=config.cluster.name)
         with until:
-            async with anyio.create_task_group() as group:
-                for run in exported_by_subjects("supervise", "run_on_node"):
-                    group.start_soon(run, config, transport, self.host, latest, log)
+            await rehearse_forever(config, transport, self.host, latest, log)
 
     async def _watch_until_turn(self, config: Config, transport: Transport, error: LeaseHeldError) -> LeadBeginning:
         """Watch as a standby until this supervisor's turn to lead comes. With supervisors on the nodes there is always
@@ -361,9 +366,19 @@ class SupervisorDaemon:
         show = MetricsListener(self._board, config).on_snapshot
         report = partial(listener_failure_logger(self.log, config.cluster.name), "a probe for the page has failed")
         probes = ViewerProbes(remote, self.clock, show, lambda: self._board.open_pages > 0, report_failure=report)
+        observer = Observer(remote, config.build_goal(Direction.UP), self.clock, stands_by=True, host=self.host)
+        verdict = VerdictPublisher(config, observer.request_look) if self._is_on_node(config) else None
+
+        def take(snapshot: ClusterSnapshot) -> None:
+            if verdict is not None:
+                verdict.on_snapshot(snapshot)
+            probes.on_snapshot(snapshot)
+
         async with anyio.create_task_group() as group:
             group.start_soon(probes.run)
-            turn = await LeadWaiter(remote, self.host, self.clock, probes.on_snapshot, history).wait_for_turn()
+            if verdict is not None:
+                group.start_soon(verdict.run)
+            turn = await LeadWaiter(remote, self.host, take, history).wait_for_turn(observer)
             group.cancel_scope.cancel()
         self.log.info("taking_over", cluster=config.cluster.name, silent=sorted(turn.silent), replaces=turn.replaces)
         return turn
@@ -445,6 +460,10 @@ class SupervisorDaemon:
                 ConfigChangeAlarm(written),
                 recorder,
             )
+            if self._is_on_node(config) and self.describe is not None and section.policy != "off":
+                shown = {one.name for one in PROBES if not one.slow}
+                asked = [one for one in told if isinstance(one, ProbeAlarms) and one.name in shown]
+                told += (VerdictPublisher(config, observer.request_look, self.describe, asked),)
             supervisor = Supervisor(
                 config,
                 remote,
@@ -472,9 +491,7 @@ class SupervisorDaemon:
         """Complete the configuration with the values that it leaves to the nodes. Retries until one of them answers."""
         while True:
             try:
-                completed = config
-                for complete in exported_by_subjects("supervise", "complete_config"):
-                    completed = await complete(completed, transport, self.journal(config))
+                completed = await survey_and_complete_config(config, transport)
             except RefusedError as error:
                 self.log.warning("waiting_for_nodes", cluster=config.cluster.name, seen=error.refused.evidence)
                 self._report_cluster_unwatched(config, error.refused.evidence, group)
@@ -602,6 +619,7 @@ def create_routine_listeners(
             may_repair=True,
             read_verifies=scheduler.read_known_verifies,
             journal=journal,
+            find_alarms=find_alarms,
             log=log.bind(cluster=remote.config.cluster.name),
         )
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 import socket
 from collections.abc import Callable, Iterable
-from itertools import product
 from typing import Any
 
 import anyio
@@ -25,7 +24,7 @@ from orchestrator.run.history import (
     write_sign_of_life_on_node,
 )
 from orchestrator.run.journal import Journal, Record
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.service.supervise import seconds_since_starts, unseen_pauses
 from orchestrator.supervisor.listeners.recent_history import RecentHistory
 from orchestrator.supervisor.observe.condition_tracker import ConditionTracker, link_timeout_seconds
 from orchestrator.transport import Transport
@@ -205,10 +204,8 @@ class HistoryRecorder:
             except NodeHistoryError as error:
                 self.log.info("history_not_read", node=node, seen=str(error))
                 return
-        for node, read_ages in product(
-            tracker.serving_from_the_start, exported_by_subjects("supervise", "seconds_since_starts")
-        ):
-            starts += [self.clock() - age for age in await read_ages(self.config, self.transport, node)]
+        for node in tracker.serving_from_the_start:
+            starts += [self.clock() - age for age in await seconds_since_starts(self.config, self.transport, node)]
         known = (*self.recent.records, *on_node)
         watched = (one.at for one in known if isinstance(one, Condition | SignOfLife) and one.watch != tracker.watch)
         if starts and max(starts) > max(watched, default=math.inf) and tracker is self._tracker:
@@ -218,8 +215,8 @@ class HistoryRecorder:
         """systemd knows if a unit has stopped on the Primary while no supervisor ran."""
         await self._first_snapshot.wait()
         nodes = self._snapshot.facts.nodes if self._snapshot is not None else ()
-        for node, read_pauses in product(nodes, exported_by_subjects("supervise", "unseen_pauses")):
-            self._record_once(await read_pauses(self.config, self.transport, node, self.clock))
+        for node in nodes:
+            self._record_once(await unseen_pauses(self.config, self.transport, node, self.clock))
 
     async def _sign_forever(self) -> None:
         while True:

@@ -17,7 +17,6 @@ from orchestrator.supervisor.standby_history import StandbyHistory
 from orchestrator.supervisor.supervisor import snapshot_with_alarms
 from states.history.records import HistoryRecord
 from states.model.generation_identifiers import Identifiers
-from states.model.state_enums import Direction
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.leadership import (
     LEAVING_UNSEEN,
@@ -52,17 +51,13 @@ class LeadWaiter:
 
     remote: NodeScriptRunner
     host: str
-    clock: Callable[[], float]
     show: Callable[[ClusterSnapshot], None]
     history: StandbyHistory
     snapshot: ClusterSnapshot | None = None
     _news: anyio.Event = field(factory=anyio.Event)
 
-    async def wait_for_turn(self) -> LeadBeginning:
+    async def wait_for_turn(self, observer: Observer) -> LeadBeginning:
         """Return when no supervisor leads, or when this one has a better place than the one that does."""
-        observer = Observer(
-            self.remote, self.remote.config.build_goal(Direction.UP), self.clock, stands_by=True, host=self.host
-        )
 
         def take(snapshot: ClusterSnapshot) -> None:
             self.snapshot = snapshot

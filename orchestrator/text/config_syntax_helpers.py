@@ -24,11 +24,11 @@ def brace_block(head: str, *parts: str) -> str:
 
 
 def parse_ini_sections(text: str) -> dict[str, dict[str, str]]:
-    """The options of each section that `ini_section` has written."""
-    return {
-        name: dict(re.findall(r"^\t([^=\n]+) = ?(.*)$", body, re.MULTILINE))
-        for name, body in re.findall(r"^\[(.+)\]\n((?:\t.*\n?)*)", text, re.MULTILINE)
-    }
+    """The options of each section that `ini_section` has written. A section may stand there several times."""
+    sections: dict[str, dict[str, str]] = {}
+    for name, body in re.findall(r"^\[(.+)\]\n((?:\t.*\n?)*)", text, re.MULTILINE):
+        sections.setdefault(name, {}).update(re.findall(r"^\t([^=\n]+) = ?(.*)$", body, re.MULTILINE))
+    return sections
 
 
 def ini_section(head: str, *parts: str) -> str:

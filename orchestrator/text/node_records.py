@@ -19,6 +19,7 @@ RECORD_PATHS = {
     "LEASE_WANTED_FILE": f"{STATE}/wanted",  # HOLDER BOOT_ID UNTIL; for ten seconds
     "CLAIMS_DIR": f"{STATE}/claims",  # /OPERATION/intent and /OPERATION/outcome
     "WATCHING_FILE": f"{RUN}/watching",  # HOLDER PID WHO; while a supervisor locks it, and renews .alive
+    "VERDICT_FILE": f"{RUN}/verdict",  # PID JSON; while this node's supervisor sees nothing wrong
     "MAINTENANCE_FILE": f"{STATE}/maintenance",  # the reason; until the maintenance is ended
     "TAKEN_DOWN_FILE": f"{STATE}/taken-down",  # from `down` until `up`; "ups BOOT_ID UPTIME" also until the power is back
     "JOBS_DIR": f"{STATE}/jobs",  # /NAME.job: NUMBER HOLDER JSON of a long job; "NUMBER -" after its end
@@ -84,6 +85,7 @@ RECORD_PATHS = {
     # services
     "STARTED_DIR": f"{STATE}/started",  # /RESOURCE: lines KIND NAME; until these parts are retired
     "UNGUARDED_DIR": f"{STATE}/unguarded",  # /RESOURCE+PEER; while that peer runs without its guards
+    "WRITTEN_FILE": f"{STATE}/written",  # .LAYER: lines DIGEST PATH of its files, as they were last written
     "SEALED_FILE": f"{STATE}/sealed",  # lines MOUNT_POINT STATE
     "PREPARED_DIR": f"{RUN}/prepared",  # /LAYER: a digest of its step, then its mounts; until one is mounted anew
     "DOMAIN_SETTINGS_FILE": f"{RUN}/domain.conf",  # lines of smb.conf for a member; written after each mount

@@ -11,7 +11,7 @@ from typing import Any
 
 import anyio
 
-from orchestrator.subjects import exported_by_subjects
+from orchestrator.subjects.splitbrain.page import page_parts
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot, SnapshotBoard
 from orchestrator.web.cluster_json import (
     UNWATCHED_STATUS,
@@ -105,9 +105,7 @@ class ClusterChangeTracker:
         if shown is not None:
             if shown.snapshot.facts is not self._facts:
                 self._facts = shown.snapshot.facts
-                parts = (
-                    part for make in exported_by_subjects("page", "page_parts") for part in make(shown, now).items()
-                )
+                parts = page_parts(shown, now).items()
                 self._parts_of_subjects = {key: compact_json(value) for key, value in parts}
             found |= self._parts_of_subjects
             if shown.recent is not None:

@@ -444,7 +444,7 @@ def _fix_settings_advice(case: PairUnderDiagnosis) -> Advice:
             case, trying[0], "disconnect", "to make DRBD forget the setting that it runs with"
         )
     wish = ManualTask(ManualTaskKind.EDIT_CONFIG, "write the settings that you want in cluster.toml")
-    return Advice(command=orchestrate_command("up", "--apply-config"), first=wish)
+    return Advice(command=UP, first=wish)
 
 
 def _explain_wrong_secret(case: PairUnderDiagnosis) -> SummaryAndAdvice:

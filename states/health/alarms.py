@@ -69,7 +69,7 @@ from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.waiting_advice import advice_while_fence_runs, advice_while_io_frozen
 from states.rules.node_reachability import evidence_node_is_running, how_to_fence_node, task_for_silent_node
-from states.subjects import exported_by_subjects
+from states.subjects.splitbrain.problems import EVIDENCE_BY_STATE
 
 S, L = Resource, Layer
 
@@ -344,8 +344,8 @@ def _resource_alarms(
 
 def _evidence_of_subjects(goal: Goal, facts: ClusterFacts, wanted: WantedResource, state: Resource) -> str:
     """Empty unless a subject knows more about this state of a resource with two copies."""
-    known = () if wanted.node_pair_links else exported_by_subjects("problems", "EVIDENCE_BY_STATE")
-    return next((describers[state](goal, facts, wanted.name) for describers in known if state in describers), "")
+    describe = None if wanted.node_pair_links else EVIDENCE_BY_STATE.get(state)
+    return describe(goal, facts, wanted.name) if describe is not None else ""
 
 
 def _missing_safeguard_alarms(goal: Goal, facts: ClusterFacts, wanted: WantedResource, pair: Pair) -> Iterator[Problem]:

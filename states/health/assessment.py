@@ -22,7 +22,7 @@ from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, RunState
 from states.model.problem import Problem
 from states.planning.repair.plan import RepairPolicies
-from states.subjects import exported_by_subjects
+from states.subjects.installation import problems as installation_problems
 
 
 @frozen(slots=False, eq=False)
@@ -63,11 +63,7 @@ class Assessment:
         return (
             *cluster_alarms(RunState(self.goal, self.facts, self.ledger), self.serving, self.excused, self.ignored),
             *unfit_disk_problems(self.goal, self.facts),
-            *(
-                one
-                for find in exported_by_subjects("problems", "alarms")
-                for one in find(self.goal, self.facts, self.excused)
-            ),
+            *installation_problems.alarms(self.goal, self.facts, self.excused),
             # logins to the peer and to its power switch fail with that network
             *(evolve(one, advice=cut_off or one.advice) for one in rehearsal_problems(self.facts, self.excused)),
             *self.goal.arbiter.alarms(self.facts, self.excused),

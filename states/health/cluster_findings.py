@@ -67,7 +67,8 @@ from states.rules.backing_disk_repair import (
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER_RULE
 from states.rules.other_cluster_managers import find_resource_manager
 from states.rules.rule_context_and_violation import advise_install_or_repair, advise_repair_on_node
-from states.subjects import exported_by_subjects
+from states.subjects.drift import problems as drift_problems
+from states.subjects.splitbrain import problems as splitbrain_problems
 
 MIXED_VERSIONS = ProblemKind("mixed-versions", Severity.NOTICE)
 OTHER_MANAGER = ProblemKind("other-manager", Severity.NOTICE)
@@ -572,7 +573,7 @@ def exit_code_for_findings(found: tuple[Problem, ...]) -> int:
 
 def find_differences(goal: Goal, facts: ClusterFacts) -> tuple[Problem, ...]:
     """Where what runs differs from what is wished. The evidence of each problem is a sentence that can stand alone."""
-    return tuple(one for find in exported_by_subjects("problems", "differences") for one in find(goal, facts))
+    return tuple(drift_problems.differences(goal, facts))
 
 
 Check = Callable[[Goal, ClusterFacts], Iterable[Problem]]
@@ -588,7 +589,7 @@ CHECKS: tuple[Check, ...] = (
     _warn_of_lost_disks,
     working_layer_findings,
     full_file_system_alarms,
-    lambda goal, facts: (one for find in exported_by_subjects("problems", "findings") for one in find(goal, facts)),
+    splitbrain_problems.findings,
     _warn_of_weak_fencing,
     _warn_of_unclustered_samba,
     find_differences,

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from states.health.boot_facts import BootFacts
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import APPLY_CONFIG, advise_decision, advise_edit
+from states.model.remedy import UP, advise_decision, advise_edit
 
 TOKEN_TOO_SHORT = ProblemKind("token-too-short", Severity.NOTICE)
 TOKEN_TOO_LONG = ProblemKind("token-too-long", Severity.NOTICE)
@@ -56,7 +56,7 @@ def token_timeout_findings(boots: tuple[BootFacts, ...], token: int, lost_after:
             advise_edit(
                 f"to make it {lost_after * enough / token:.1f} s from the next `orchestrate restart --rolling` on, "
                 f"write token = {enough} in [corosync]",
-                APPLY_CONFIG,
+                UP,
             ),
         )
 

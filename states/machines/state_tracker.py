@@ -17,11 +17,11 @@ from transitions import Machine
 from states.machines import layer, node, resource
 from states.model.state_enums import Layer, Node, Resource, TransitionTrigger
 from states.model.state_table import Row
-from states.subjects import exported_by_subjects
+from states.subjects.splitbrain.table import TRACKED
 
 TABLES: dict[type[Enum], tuple[Row, ...]] = {
     Resource: resource.TABLE,
-    **{states: rows for tables in exported_by_subjects("table", "TRACKED") for states, rows in tables.items()},
+    **TRACKED,
     Layer: layer.TABLE,
     Node: node.TABLE,
 }

@@ -13,6 +13,7 @@ from attrs import field, frozen
 
 from states.model.address_move import NO_MOVE, AddressMove
 from states.model.by_name import PairsByName, TupleByName
+from states.model.change import Change
 from states.model.consent import RecoveryRecord
 from states.model.fast_evolve import evolve
 from states.model.fullness import Fullness
@@ -78,7 +79,10 @@ class LayerFact:
     )
     would_hide: MountPointFiles | None = None  # of the layer `mount`, while it is Down
     lock_recovery_seconds: int = field(default=0, eq=False)  # of a GFS2's `mount`: if the other node were lost now
-    unrecorded: bool = field(default=False, eq=False)  # of `address`: its connections could be recorded, and are not
+    # of `address`: its connections could be recorded, and are not. Of a layer of files: the record of them is outdated
+    unrecorded: bool = field(default=False, eq=False)
+    changes: tuple[Change, ...] = field(default=(), eq=False)  # of a layer of files: what writing them would change
+    follows_config: bool = False  # of such a layer that is Failed: each file that differs is as we have written it
     serves_since: float = field(
         default=0.0, eq=False
     )  # the node's uptime when it got a service's address; 0: not known

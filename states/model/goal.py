@@ -148,10 +148,17 @@ class Goal:
     on_nodes: bool = False  # the nodes with storage run a supervisor each
     hand_over: bool = False  # they stop their layers in order when they shut down
     replaces_config: bool = False  # also a cluster.toml that somebody else has given the nodes
+    agreed: frozenset[str] = frozenset()  # the words of the changes to which the owner has agreed
     gives_up_restores: bool = False  # those that were interrupted
     leaves_installation: bool = False  # the nodes' program and cluster.toml stay as they are
     gives_way: str = ""  # on this node, the layers of `left_alone` are stopped before any layer starts
     empties: str | None = None  # the run only moves the addresses away from this node; "": it only gives them back
+
+    @property
+    def applies_config(self) -> bool:
+        """Whether a run to this goal brings the nodes in line with all of cluster.toml."""
+        is_partial = self.leaves_installation or self.only or self.consents or any(one.to for one in self.resources)
+        return not (self.unasked or self.direction is Direction.DOWN or not self.cluster or is_partial)
 
     @property
     def wants_drbd_9(self) -> bool:
@@ -209,6 +216,7 @@ class Step:
     peer: str = ""  # the other end of the connection that it is about, where the node has several
     forced: bool = False  # a stop that ends whatever uses the layer, instead of failing
     victim: str = ""  # the other node, which it switches off, shuts out or asks about
+    part: str = ""  # the name of the kept part that it is about
     args: object = None  # of the class that its kind takes
 
     def arguments(self, kind: type[Args]) -> Args:
@@ -252,7 +260,8 @@ class Step:
     @property
     def key(self) -> StepKey:
         """Its name within one run."""
-        part = f"to-{self.peer}" if self.peer else self.layer if self.volume is None else f"volume-{self.volume}"
+        name = self.layer or self.part
+        part = f"to-{self.peer}" if self.peer else name if self.volume is None else f"volume-{self.volume}"
         return _build_step_key(self.kind, part, self.resource, self.node, self.layer)
 
     @property
@@ -263,6 +272,8 @@ class Step:
     @property
     def description(self) -> str:
         """What it does, for people."""
+        if self.part:
+            return f"{self.kind.words} the {self.part} on {self.node}"
         if self.kind.installs or self.kind.plain_name:
             about = "" if self.kind.installs or not self.resource else f" ({self.resource})"
             return f"{self.kind.words}{about} on {self.node}"

@@ -38,6 +38,7 @@ class JobKind(Enum):
     FSCK = "fsck", "the check of the file system", "fsck"
     FSCK_REPAIR = "fsck-repair", "the repair of the file system", "fsck --repair"
     MOVE_IN = "move-in", "the copy from an old server", "move-in"
+    QUOTAS = "quotas", "the count of the files for their quotas", "up"
     PUT_BACK = "put-back", "the job that puts saved files back", "splitbrain put-back"
 
     def __new__(cls, value: str, words: str = "", command: str = "") -> JobKind:

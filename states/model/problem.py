@@ -141,6 +141,11 @@ class Problem:
         return str(self.subject)
 
     @property
+    def warning(self) -> str:
+        """All of it on one line, for the end of a command."""
+        return f"{self.what}: {self.evidence}; {self.remedy}"
+
+    @property
     def remedy(self) -> str:
         """The advice in words."""
         return str(self.advice)

@@ -8,6 +8,7 @@ from typing import Any
 
 from attrs import field, fields, frozen
 
+from states.model.change import Change
 from states.model.connection_log import ConnectionLog, DisconnectReason
 from states.model.fast_evolve import evolve
 from states.model.generation_identifiers import Identifiers
@@ -47,8 +48,8 @@ class DefinitionFact:
 
     `state`: Down: there is none; Up: it will do; Failed: `detail` says what differs. `place`: the file and line it is
     written at. `rule`: the rule that this definition breaks, "" if none, with what was `seen` and the `remedy`. `old`,
-    `new`: the text of its file, and the one that would replace it. `follows_config`: `up` may replace it unasked,
-    because it is as `orchestrate` wrote it, and the change takes away no disk and no safeguard.
+    `new`: the text of its file, and the one that would replace it. `changes`: what that does, if the file is as
+    `orchestrate` wrote it. `up` replaces no other file.
     """
 
     state: Layer
@@ -59,7 +60,7 @@ class DefinitionFact:
     remedy: str = ""
     old: str = field(default="", repr=False)
     new: str = field(default="", repr=False)
-    follows_config: bool = False
+    changes: tuple[Change, ...] = ()
     written_for_84: bool = False  # `orchestrate` wrote the file, for DRBD 8.4
     lacks_address: bool = False  # the file may be right, but no interface of the node has the address that it names
 

@@ -32,7 +32,7 @@ from states.rules.config_safety_rules import is_only_watched
 from states.rules.found_disk_rules import why_node_cannot_mount
 from states.rules.jobs import seen_job
 from states.rules.other_cluster_managers import RULE as OTHER_MANAGER
-from states.subjects import exported_by_subjects
+from states.subjects.upgrade.plan import advice_when_all_is_up
 
 CAUSES_THAT_BLOCK_WAITING = frozenset({Cause.PORT_BLOCKED, Cause.NETWORK, Cause.STALLED, Cause.LIVELOCK})
 """`up` would wait for an event that these causes keep from coming."""
@@ -99,8 +99,7 @@ def _advice_from_up_plan(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> 
         return reword_advice_for_status(found.refused.advice)
     if troubles:
         return reword_advice_for_status(troubles[0].advice)
-    due = (advise(goal, facts) for advise in exported_by_subjects("plan", "advice_when_all_is_up"))
-    return next(filter(None, due), None) or _advice_if_no_primary_wanted(goal, facts)
+    return advice_when_all_is_up(goal, facts) or _advice_if_no_primary_wanted(goal, facts)
 
 
 def _diagnose_unhealthy_node_pairs(goal: Goal, facts: ClusterFacts) -> list[Diagnosis]:

@@ -4,7 +4,6 @@ alone, and then what the pair can do."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import cast
 
 from states.diagnosis import diagnose_without_evidence
 from states.diagnosis.blocked_port import ONE_ATTEMPT_SECONDS, both_unmanaged_firewalls_block, refuse_if_firewalls_block
@@ -58,7 +57,7 @@ from states.rules.config_safety_rules import is_fixed_by_config_write
 from states.rules.doubted_disk import choose_doubt_row, why_doubted
 from states.rules.invariants import find_running_state_violation, find_step_violation
 from states.rules.rule_context_and_violation import advise_repair_on_node
-from states.subjects import exported_by_subjects
+from states.subjects.growth.plan import prepare_disks
 
 # The steps that end the doubt about a disk's metadata. The reasons for it are in `states.rules.doubted_disk`.
 
@@ -185,9 +184,8 @@ def _decide_pair(run: RunState, wanted: WantedResource, moves: tuple[Step, ...],
                 missing_disk_advice(missing),
                 RefusalKind.FAILED,
             )
-        for prepare in exported_by_subjects("plan", "prepare_disks"):
-            if (preparing := prepare(run, pair, moves)) is not None:
-                return cast("Decision", preparing)
+        if (preparing := prepare_disks(run, pair, moves)) is not None:
+            return preparing
     alone = _single_side_transitions(pair, target, goal.direction)
     if alone:
         return _gate_steps_of_table_rows(run, wanted, alone)

@@ -322,6 +322,8 @@ def describe_step(step: Step) -> str:
     """One step in words."""
     if step.kind is Action.START_LAYER:
         return layer_spec_by_name(step.layer).start
+    if step.part:
+        return f"{step.kind.words} the {step.part}"
     what = layer_spec_by_name(step.layer).stop if step.kind is Action.STOP_LAYER else step.kind.words
     what += f" to {step.peer}" if step.peer and step.kind is Action.CONNECT else ""
     return what if step.volume is None else f"{what} (volume {step.volume})"

@@ -50,7 +50,7 @@ from states.rules.mixed_versions import VersionConflict, find_version_conflict
 from states.rules.node_reachability import advice_for_unreachable_node, hostname_mismatch_refusal
 from states.rules.rule_context_and_violation import advise_install_or_repair
 from states.rules.stack_layers import advise_on_existing_data, layer_running_on_other_node
-from states.subjects import exported_by_subjects
+from states.subjects.growth.plan import may_still_grow
 
 
 def decide_stack(run: RunState) -> Decision:
@@ -309,7 +309,7 @@ class _StackPlanner:
         """Whether a disk of the layer's volume group is yet to get the room that this layer may need."""
         run = RunState(self.goal, self.facts, self.ledger)
         below = [wanted for wanted in self.goal.resources if wanted.name in placed.resources]
-        return any(ask(run, wanted) for ask in exported_by_subjects("plan", "may_still_grow") for wanted in below)
+        return any(may_still_grow(run, wanted) for wanted in below)
 
     def _is_step_in_flight(self, do: StepKind, placed: PlacedLayer, node: str) -> bool:
         """Whether such a step is under way, so that the layer's last seen state is about to change."""

@@ -42,7 +42,7 @@ def refuse_backup(facts: ClusterFacts, wanted: WantedResource, node: str) -> Ref
         seen = "the two copies are known to differ"
     elif primary_nodes(facts, wanted) and protocols != {"C"}:
         seen = f"with protocol {min(protocols - {'C'})}, a write may not have reached the disk of {node}"
-        advice = f'write protocol = "C" in [resource.{wanted.name}], then: orchestrate up --apply-config'
+        advice = f'write protocol = "C" in [resource.{wanted.name}], then: orchestrate up'
     else:
         return None
     return Refused("backup-of-a-whole-copy", f"backup {wanted.name} on {node}", seen, advice)

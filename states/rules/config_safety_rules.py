@@ -13,6 +13,7 @@ from states.model.state_enums import Role
 from states.model.step_effects import expected_net_settings
 from states.model.step_kinds import Action
 from states.model.write_guards import nodes_lacking_quorum_or_fencing
+from states.rules.kept_parts import refuse_loss_without_consent
 from states.rules.node_reachability import refuse_wrong_drbd_device
 from states.rules.rule_context_and_violation import Check, RuleContext, SafetyRule
 from states.subjects.splitbrain.rules import DiscardContext, is_connect_covered_by_consent
@@ -89,7 +90,7 @@ def _refuse_auto_discard_policy(asked: RuleContext) -> tuple[str, Advice] | None
         return seen, _reload_settings_advice(asked, asked.step.node, f"or, {keep}")
     keys = ", ".join(f'{policy.replace("-", "_")} = "disconnect"' for policy in policies)
     write = ManualTask(ManualTaskKind.EDIT_CONFIG, f"write {keys} in [resource.{name}] of cluster.toml; or, {keep}")
-    return seen, Advice(command=orchestrate_command("up", "--apply-config"), first=write)
+    return seen, Advice(command=UP, first=write)
 
 
 def _is_after_sb_policy_irrelevant(asked: RuleContext) -> bool:
@@ -157,8 +158,10 @@ APPLY_CONFIG_ADVICE = "to keep what the node has, change cluster.toml; to replac
 def _refuse_config_drift(asked: RuleContext) -> tuple[str, Advice] | None:
     goal, defined = asked.goal, asked.own_side.defined if asked.step.layer == "config" else None
     is_up = not (goal.unasked or goal.consents or asked.wanted.to)
-    if goal.apply_config or (is_up and defined is not None and defined.follows_config):
+    if goal.apply_config:
         return None
+    if is_up and defined is not None and defined.changes:
+        return refuse_loss_without_consent(goal, defined.changes)
     fact = asked.facts.node(asked.step.node).layer_for_resource(asked.step.layer, asked.step.resource)
     remedy = defined.remedy if defined is not None else ""
     return f"{fact.detail}", Advice(first=ManualTask(ManualTaskKind.DECIDE, remedy or APPLY_CONFIG_ADVICE))

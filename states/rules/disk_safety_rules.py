@@ -48,7 +48,7 @@ NEW_VOLUME = Advice(
     "to stop it",
     orchestrate_command("down"),
     cost="cluster.toml has a new volume, which is copied before the resource serves. "
-    "Nothing is served until `orchestrate up --apply-config` has added it",
+    "Nothing is served until `orchestrate up` has added it",
 )
 
 

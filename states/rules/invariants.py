@@ -43,7 +43,7 @@ from states.model.step_kinds import Action
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.rules import config_safety_rules as config_rules
 from states.rules import disk_safety_rules as disk_rules
-from states.rules import jobs, stale_copy
+from states.rules import jobs, kept_parts, stale_copy
 from states.rules.fence_running_node import may_fence_running_peer
 from states.rules.node_reachability import advice_for_unreachable_node
 from states.rules.other_cluster_managers import refuse_step_under_other_manager
@@ -426,6 +426,7 @@ RULES: dict[str, SafetyRule] = {
         SafetyRule("fence-the-lost-only", _refuse_unjustified_fencing),
         *TICKET_RULES,
         *jobs.RULES,
+        *kept_parts.RULES,
         SafetyRule("verify-at-rest", lambda asked: why_verify_cannot_run(asked.resource_pair)),
         SafetyRule(
             "discards-the-victim-only",

@@ -45,6 +45,7 @@ EXCLUDED: dict[JobKind, set[Enum]] = {
     JobKind.BACKUP_RESTORE: {*_NEEDS_ITS_MOUNT},
     JobKind.PUT_BACK: {*_NEEDS_ITS_MOUNT},
     JobKind.MOVE_IN: {*_NEEDS_ITS_MOUNT},
+    JobKind.QUOTAS: {*_NEEDS_ITS_MOUNT},
     JobKind.BACKUP: {*_HAS_A_SNAPSHOT},
     JobKind.OWN_BACKUP: {*_HAS_A_SNAPSHOT},
     JobKind.FSCK: {*_HAS_A_SNAPSHOT},
@@ -180,7 +181,7 @@ def without_job(facts: ClusterFacts, name: str) -> ClusterFacts:
 def change_of_goal(goal: Goal) -> PairChange:
     """Return what a run towards this goal does to the pair."""
     moves = goal.empties is not None or any(resource.to for resource in goal.resources)
-    stops = goal.direction is Direction.DOWN or goal.apply_config or bool(goal.consents)
+    stops = goal.direction is Direction.DOWN or goal.apply_config or bool(goal.consents or goal.agreed)
     return PairChange.STOP if moves or stops else PairChange.START
 
 

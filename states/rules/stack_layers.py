@@ -12,6 +12,7 @@ from itertools import product
 from attrs import frozen
 
 from states.machines.addresses import RECORD_MOVE, TAKE_ADDRESSES
+from states.model.change import CONSENT_RULE
 from states.model.clients_network import nodes_cut_off
 from states.model.facts import ClusterFacts, LayerFact, NodeFacts
 from states.model.goal import Goal, Step
@@ -33,6 +34,7 @@ from states.model.step_definition import StepKind
 from states.model.step_kinds import Action
 from states.rules.backing_disk_repair import untrusted_disk_advice
 from states.rules.config_safety_rules import APPLY_CONFIG_ADVICE
+from states.rules.kept_parts import refuse_loss_without_consent
 from states.rules.mixed_versions import RULE as SAME_VERSION
 from states.rules.mixed_versions import find_version_conflict
 from states.rules.node_reachability import advice_for_unreachable_node
@@ -408,20 +410,23 @@ def _refuse_grow_before_lv_refresh(asked: LayerRuleContext) -> Found:
 
 
 def _refuse_config_drift(asked: LayerRuleContext) -> Found:
-    layer = asked.step_layer.spec
-    if (
-        asked.observed_layer_fact.state is not Layer.FAILED
-        or layer.renews
-        or layer.parts
-        or (layer.file and asked.goal.apply_config)
-    ):
+    layer, fact, goal = asked.step_layer.spec, asked.observed_layer_fact, asked.goal
+    may_replace = goal.apply_config or (fact.follows_config and goal.applies_config)
+    if fact.state is not Layer.FAILED or layer.renews or layer.parts or (layer.file and may_replace):
         return None
+    if fact.follows_config:
+        seen = f"{asked.step.node} does not have the last changes of this cluster.toml"
+        return seen, Advice("to apply them", UP)
     how = (
         advise_decision(APPLY_CONFIG_ADVICE)
-        if asked.step_layer.spec.file
+        if layer.file
         else f"on {asked.step.node}, make it as cluster.toml says; then run the same command again"
     )
-    return asked.observed_layer_fact.detail, how
+    return fact.detail, how
+
+
+def _refuse_loss_without_consent(asked: LayerRuleContext) -> Found:
+    return refuse_loss_without_consent(asked.goal, asked.observed_layer_fact.changes)
 
 
 def _refuse_if_node_unreachable(asked: LayerRuleContext) -> Found:
@@ -530,6 +535,7 @@ LAYER_RULES: tuple[LayerRule, ...] = (
     LayerRule("other-manager", STOP, _refuse_under_other_manager),
     LayerRule("grow-only", START, _refuse_impossible_resize),
     LayerRule("config-drift", START, _refuse_config_drift),
+    LayerRule(CONSENT_RULE, START, _refuse_loss_without_consent),
     LayerRule("no-quorum-no-locks", START, _refuse_start_without_quorum),
     LayerRule("layer-needs-lower", START, _refuse_if_lower_layer_not_up),
     LayerRule("layer-needs-lower", START, _refuse_unless_usable_primary),

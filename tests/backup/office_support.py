@@ -196,8 +196,8 @@ def describe_from_sheet(office, sheet, time):
     office.path.unlink()
     with (
         mock.patch("orchestrator.cli.init.discover_cluster", side_effect=BlankServersError("", TYPED)),
-        mock.patch("orchestrator.subjects.backup.init_from_sheet.make_transport", return_value=office),
-        mock.patch("orchestrator.subjects.backup.init_from_sheet.look_at_blank_servers", return_value=SERVERS),
+        mock.patch("orchestrator.subjects.backup.sheet_command.make_transport", return_value=office),
+        mock.patch("orchestrator.subjects.backup.sheet_command.look_at_blank_servers", return_value=SERVERS),
     ):
         line = f"init one two --from-sheet {office.folder}/sheet.toml --disk sdb --address 192.0.2.50 --witness none"
         assert "no complete backup of 2001" in str(office.type(f"{line} --backup 2001", code=2))

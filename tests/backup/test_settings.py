@@ -22,7 +22,6 @@ from orchestrator.subjects.installation.settings import settings_files
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Direction
 from states.subjects.backup.restore import StoredBackup, goal_without_servers
-from states.subjects.installation.plan import installs
 
 TIME = "2026-01-31T21:00:00Z"
 SERVERS = """
@@ -128,7 +127,7 @@ def test_new_servers_get_the_old_shares_and_start_none_before_the_restore(tmp_pa
     started = {one.spec.name for one in goal.stack.layers if not goal.leaves_layer_alone(one.name, "new1")}
     assert "mount" in started
     assert not started & {"users", "ctdb", "samba", "units", "shares"}
-    assert not installs(goal)
+    assert not goal.applies_config
 
 
 def test_a_trial_notices_other_content_and_other_rights(tmp_path):

@@ -14,10 +14,10 @@ from orchestrator.cli.init_new_pair import NewPairOptions
 from orchestrator.config import load
 from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
 from orchestrator.subjects.adoption.generate_config import SshDestination
-from orchestrator.subjects.backup.init_from_sheet import write_rebuilt_pair
 from orchestrator.subjects.backup.nodes import BackupNodes
 from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.backup.sheet import render_sheet
+from orchestrator.subjects.backup.sheet_command import write_rebuilt_pair
 from orchestrator.subjects.backup.start import start_backup
 from tests.backup.office_support import (
     BACKUP,
@@ -269,9 +269,7 @@ def test_init_installs_restic_on_a_blank_server(tmp_path):
         assert nodes[0].run("command -v restic").returncode
         sheet, typed = BackupSection("/mnt", PASSWORD), {nodes[0].name: SshDestination(nodes[0].address)}
         with (
-            mock.patch(
-                "orchestrator.subjects.backup.init_from_sheet.make_transport", return_value=Pair(tmp_path, nodes)
-            ),
+            mock.patch("orchestrator.subjects.backup.sheet_command.make_transport", return_value=Pair(tmp_path, nodes)),
             pytest.raises(StepFailedError, match="finds no repository there"),
         ):
             write_rebuilt_pair(tmp_path / "new.toml", typed, NewPairOptions(), sheet, None)

@@ -184,7 +184,7 @@ CASES = [
     ("State change failed: (-1) Multiple primaries not allowed by config", "allows one"),
     ("drbd mail/0 drbd3 beta: The peer's disk size is too small! (2097152 < 4194304 sectors)", "smaller"),
     ("'mail' not defined in your config (for this host).", "on NODE"),
-    ('Different after-sb-1pri settings. me="disconnect" peer="discard-secondary"', "--apply-config"),
+    ('Different after-sb-1pri settings. me="disconnect" peer="discard-secondary"', "Correct cluster.toml"),
     ("drbd data: Considerable difference in lower level device sizes: 1048576s vs. 8388608s", "smaller"),
     ("/dev/drbd12: Failure: (119) No valid meta-data signature found.", "create-md"),
     ("mount: /srv: mount(2) system call failed: Wrong medium type.", "on a Secondary"),

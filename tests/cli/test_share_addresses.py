@@ -77,11 +77,11 @@ def test_each_system_gets_the_name_in_its_own_spelling(tmp_path):
 def test_a_repair_does_not_end_with_the_instructions_for_a_new_pair(tmp_path, monkeypatch, kind, is_told):
     config = loaded(tmp_path, f"{with_ctdb('10.99.0.50/24')}[supervise]\non_nodes = true\n")
 
-    def run_to_goal(typed, goal, **_):
+    def bring_up(typed, *_):
         typed.screen.on_step_sent(Step(kind, config.node_names[0], "r0"))
-        return RunOutcome(GoalReached(), facts_of(config), 1)
+        return RunOutcome(GoalReached(), facts_of(config), 1), ()
 
-    monkeypatch.setattr("orchestrator.subjects.up_down.up.run_to_goal", run_to_goal)
+    monkeypatch.setattr(up_down, "bring_up", bring_up)
     monkeypatch.setattr(up_down, "read_config_to_apply", lambda _: ConfigToApply(config))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     said = CliRunner().invoke(up_down.up, obj={"log": None}, catch_exceptions=False).stdout

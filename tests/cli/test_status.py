@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from attrs import evolve
 
-from orchestrator.cli.status import status_to_json
+from orchestrator.cli.status_report import status_to_json
 from orchestrator.config import Config
 from orchestrator.render import print_status_and_next_step
 from states.health.take_over_readiness import take_over_to_promise

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import shlex
-from functools import partial
 from random import Random
 
-import anyio
 import pytest
 
 from fixtures.clients.administrators import AS_ON_A_NEW_PAIR, DESCRIBED_SHARES, WithCommands, adding_words
@@ -14,9 +12,9 @@ from fixtures.clients.rights import NAMES_OF_FOUNDERS, Rights
 from orchestrator.config import load
 from orchestrator.subjects.samba.files import samba_files
 from orchestrator.subjects.shares.layers import apply_shares_argv
-from orchestrator.subjects.shares.top_folders import tend_top_folders
 from tests.shares.samba_support import SCRIPT
 from tests.support.containers import NAMES, started
+from tests.support.parts import protect_top_folders
 from tests.users.pair_support import CLUSTER, PREPARE, Pair
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
@@ -49,7 +47,7 @@ def test_each_change_of_rights_holds_on_the_node_that_has_missed_it(tmp_path):
             pair.silent, rights.addresses = set(nodes) - {node}, (node.address,)
 
         take_over(pair.second)
-        assert not anyio.run(partial(tend_top_folders, load(pair.path), pair, pair.second.name, mends=True))
+        assert not protect_top_folders(load(pair.path), pair, pair.second.name)
         rights.begin()
         rights.add_user()
         for leaver in list(rights.passwords)[:2]:

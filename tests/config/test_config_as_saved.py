@@ -39,10 +39,6 @@ SECRETS = [re.sub(r'(password|shared_secret) = "[^"]*"', r'\1 = "TopSecret4711"'
 SAVED = {
     "utf-8": lambda text: text.encode(),
     "utf-8 with a mark": lambda text: text.encode("utf-8-sig"),
-    "utf-16": lambda text: b"\xff\xfe" + text.encode("utf-16-le"),
-    "utf-16, the other order": lambda text: b"\xfe\xff" + text.encode("utf-16-be"),
-    "utf-16 without a mark": lambda text: text.encode("utf-16-le"),
-    "Windows-1252": lambda text: text.encode("cp1252"),
     "CRLF": lambda text: text.replace("\n", "\r\n").encode(),
     "CR": lambda text: text.replace("\n", "\r").encode(),
     "no-break spaces": lambda text: re.sub(r"(?<=\w) = (?=[\"\[{])", "\u00a0=\u00a0", text).encode(),
@@ -61,6 +57,13 @@ def test_the_encoding_makes_no_difference(tmp_path: Path, saved: str) -> None:
         path.write_bytes(SAVED[saved](text))
         assert path.read_bytes() != text.encode() or saved == "utf-8" or saved.startswith(("no-break", "typographic"))
         assert load(path) == wanted
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "cp1252"])
+def test_another_encoding_is_named_as_the_cause(tmp_path: Path, encoding: str) -> None:
+    (path := tmp_path / "cluster.toml").write_text(f"# Büro\n{SAMPLES[0]}", encoding)
+    with pytest.raises(ConfigError, match="is not saved as UTF-8, as its line 1 shows"):
+        load(path)
 
 
 PIECES = st.sampled_from(
@@ -105,7 +108,10 @@ def edited(draw: st.DrawFn) -> str:
 def says_where(path: Path) -> str:
     """Load a file. The message, if it is refused; "" if it is good."""
     began = time.process_time()
-    found = parse_config_leniently(path)
+    try:
+        found = parse_config_leniently(path)
+    except ConfigError as error:
+        return re.search(r"is not saved as UTF-8, as its line \d+ shows", str(error))[0]
     assert time.process_time() - began < 5
     assert all(config_summary_lines(found.config))
     if not found.mistakes:

@@ -7,7 +7,6 @@ import pytest
 
 from orchestrator.config.digest import config_digest
 from orchestrator.config.load import parse_config_leniently
-from orchestrator.subjects.adoption.in_force import are_defaults_known_in_force, record_defaults_in_force
 from orchestrator.subjects.installation.settings import config_as_toml
 from tests.support.manual import manual_text
 from tests.support.stack_cluster import FENCE, ONE, OTHER, SERVICE, loaded
@@ -17,6 +16,17 @@ NODES = SERVICE.partition("[service.")[0].replace(
 )
 GFS2 = '[filesystem.files]\nresource = "r0"\nmount = "/srv"\n[share.a]\n'
 ONE_SERVES = '[service.files]\nresource = "r0"\nmount = "/srv"\n[share.a]\n'
+
+
+def safeguards(config):
+    share = config.share["a"]
+    found = {
+        "common-locks": config.samba.clustering == "ctdb",
+        "folder-and-rights a" if share.write == ["*"] else "folder a": share.filesystem and share.path == "a",
+        "admins": config.samba.admins,
+        "fencing r0": config.resource["r0"].fencing == "resource-and-stonith",
+    }
+    return ", ".join(name for name, has in found.items() if has)
 
 
 @pytest.mark.parametrize(
@@ -36,7 +46,7 @@ ONE_SERVES = '[service.files]\nresource = "r0"\nmount = "/srv"\n[share.a]\n'
 )
 def test_a_default_yields_to_what_is_written_also_in_the_nodes_copy(tmp_path, text, assumed):
     config = loaded(tmp_path, NODES + text)
-    assert ", ".join(map(str, config.assumed)) == assumed
+    assert safeguards(config) == assumed
     copy = loaded(tmp_path, config_as_toml(config))
     assert (config_digest(copy), copy.resource) == (config_digest(config), config.resource)
 
@@ -53,15 +63,7 @@ def test_the_manuals_shares_fit_beside_each_other_and_each_has_its_own_folder(tm
     assert parse_config_leniently(config.path).notes == ()
 
 
-def test_the_nodes_are_asked_until_an_up_has_given_them_each_default(tmp_path):
-    journal, config = tmp_path / "journal.jsonl", loaded(tmp_path, NODES + GFS2)
-    assert not are_defaults_known_in_force(config, journal)
-    record_defaults_in_force(config, journal)
-    assert are_defaults_known_in_force(config, journal)
-    assert not are_defaults_known_in_force(loaded(tmp_path, f"{NODES}{GFS2}[share.b]"), journal)
-
-
-def test_a_published_backup_password_is_named_and_the_file_still_opens(tmp_path):
-    backup = '[supervise]\non_nodes = true\n[backup]\nrepository = "/backups"\npassword = "a-long-random-password"'
+def test_a_published_backup_password_is_named(tmp_path):
+    backup = '[supervise]\non_nodes = true\n[backup]\nrepository = "/backups"\npassword = "a-long-random-password"\n'
     (note,) = parse_config_leniently(loaded(tmp_path, NODES + ONE_SERVES + backup).path).notes
-    assert note.key == "backup.password"
+    assert "published example" in note.what

@@ -7,18 +7,17 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-import anyio
 import pytest
 
 from fixtures.lab.containers import NAMES
 from fixtures.lab.layout import GFS2_PACKAGES
 from orchestrator.config.stack_sections import SambaSection
 from orchestrator.subjects.shares.section import NEW_PAIR_SAMBA_KEYS, SHARES_GID, SHARES_GROUP, ShareSection
-from orchestrator.subjects.shares.top_folders import tend_top_folders
 from tests.ctdb.pair_support import Pair, with_ctdb
 from tests.shares.samba_support import Samba
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
+from tests.support.parts import protect_top_folders
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 SUITES = ("smb2.streams", "vfs.fruit")
@@ -54,9 +53,7 @@ def test_with_one_node_and_with_ctdb(tmp_path):
         first.run(f"cd /srv/files && chmod 755 . && install -d -m 2770 -g {SHARES_GROUP} both home", check=True)
         pair.start("ctdb", "samba", "addresses")
         first.run("smbpasswd -s -a anna", stdin="word\n" * 2, check=True)
-        assert not anyio.run(
-            partial(tend_top_folders, pair.config, ContainerTransport(pair.nodes), first.name, mends=True)
-        )
+        assert not protect_top_folders(pair.config, ContainerTransport(pair.nodes), first.name)
         alone.settings = SambaSection(admins=["@admins"], streams=True, guest_fallback=False, multichannel=False)
         alone.add_user("anna", "-u 2000")
         alone.serve(one=ShareSection())

@@ -8,7 +8,7 @@ import anyio
 import pytest
 from attrs import evolve
 
-from orchestrator.cli.status import status_to_json
+from orchestrator.cli.status_report import status_to_json
 from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.errors import RefusedError
 from orchestrator.layers.profiles import expected_stack

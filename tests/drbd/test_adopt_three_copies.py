@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from fixtures.looks import parse_node_facts
-from orchestrator.cli.status import status_to_json
+from orchestrator.cli.status_report import status_to_json
 from orchestrator.config import load
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.look import ExpectedResource

@@ -22,13 +22,11 @@ def compared(folder, file, keys=""):
     return read(configured(folder, ONE + keys), file, file)
 
 
-def test_a_file_with_earlier_defaults_stays_until_a_key_says_otherwise(tmp_path):
-    file = written(tmp_path, EARLIER)
-    found = compared(tmp_path, file)
-    assert found.defined.state is Layer.UP
-    assert {("c-max-rate", "700M"), ("max-buffers", "8000")} <= set(found.wished)
-    raised = compared(tmp_path, file, "resync.max_buffers = 80000\n").defined
-    assert (raised.follows_config, raised.new) == (True, file.replace(" 8000;", " 80000;"))
+def test_a_file_with_earlier_defaults_gets_the_present_ones_without_a_question(tmp_path):
+    found = compared(tmp_path, file := written(tmp_path, EARLIER)).defined
+    assert [one.needs_consent for one in found.changes] == [False, False]
+    assert found.new == file.replace(" 8000;", " 80000;").replace(" 700M;", " 4G;")
+    assert compared(tmp_path, file, EARLIER).defined.state is Layer.UP
 
 
 @pytest.mark.parametrize(
@@ -43,9 +41,9 @@ def test_a_file_with_earlier_defaults_stays_until_a_key_says_otherwise(tmp_path)
 def test_an_option_comes_and_goes_with_its_key(tmp_path, key, line, default):
     added = compared(tmp_path, written(tmp_path, ""), key).defined
     assert line in added.new
-    assert added.follows_config == ("flushes" not in key)
+    assert [one.needs_consent for one in added.changes] == ["flushes" in key]
     removed = compared(tmp_path, with_checksum(added.new)).defined
-    assert (removed.follows_config, default in removed.new) == (True, True)
+    assert ([one.needs_consent for one in removed.changes], default in removed.new) == ([False], True)
     assert compared(tmp_path, added.new).defined.state is Layer.UP, "without a new checksum, a person has added it"
 
 

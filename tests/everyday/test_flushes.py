@@ -10,7 +10,6 @@ from contextlib import nullcontext
 from functools import partial
 from unittest.mock import Mock
 
-import anyio
 import pytest
 
 from orchestrator.config import load
@@ -18,7 +17,6 @@ from orchestrator.subjects.contents.on_node import rename
 from orchestrator.subjects.ransomware.undo import Undo
 from orchestrator.subjects.shares import layers as shares
 from orchestrator.subjects.shares.section import SHARES_GID
-from orchestrator.subjects.shares.top_folders import tend_top_folders
 from orchestrator.subjects.shares.top_on_node import WINDOWS_ACL
 from orchestrator.subjects.versions import on_node, places
 from orchestrator.subjects.versions.copy_back import Changes, CopyBack
@@ -29,6 +27,7 @@ from states.subjects.ransomware.incident import RansomwareIncident
 from tests.backup.office_support import started_office
 from tests.ransomware.files_support import BOB, Office, overwrite
 from tests.splitbrain.put_back_support import NEEDS_ROOT, Scene, describe, shell
+from tests.support.parts import protect_top_folders
 from tests.support.volatile_disk import NEEDS_LOOP_DEVICES, volatile_disk
 
 pytestmark = [NEEDS_ROOT, NEEDS_LOOP_DEVICES, pytest.mark.timeout(1200)]  # the containers' image may have to be built
@@ -145,7 +144,7 @@ def test_the_folder_of_a_share_and_its_acl(served):
     office.first.run(f"{read_scripts(*shares.SCRIPTS)}\n{make}", check=True)
     with disk.after_power_cut() as left:
         assert ((found := (left / "teams/new").stat()).st_gid, found.st_mode & 0o7777) == (SHARES_GID, 0o2770)
-    anyio.run(partial(tend_top_folders, load(office.path), office, office.first.name, mends=True))
+    protect_top_folders(load(office.path), office, office.first.name)
     with disk.after_power_cut() as left:
         assert WINDOWS_ACL in os.listxattr(left / "teams/new")
 

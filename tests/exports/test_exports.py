@@ -10,9 +10,6 @@ import pytest
 
 from fixtures.lab.containers import NAMES
 from orchestrator.config.load import parse_config_leniently
-from orchestrator.subjects.adoption import in_force
-from orchestrator.subjects.adoption.findings import kept_default_problems
-from orchestrator.subjects.adoption.settle_defaults import settle_defaults
 from orchestrator.subjects.exports.files import EXPORTS, SERVER, STATE_UNIT_PATH, nfs_files, render_exports
 from orchestrator.subjects.exports.layers import SUBJECT, apply_exports_argv
 from orchestrator.text.node_parts import PLACES
@@ -107,12 +104,6 @@ def exported(node):
     return [(path.encode().decode("unicode_escape").encode("latin-1").decode(), *rest) for path, *rest in lines]
 
 
-def settled(node, config):
-    """The configuration that `up` would apply to this node."""
-    said = node.run("sh", stdin=f"{in_force.SCRIPT}\nin_force /none", check=True).stdout
-    return settle_defaults(config, in_force.NodesInForce({node.name: in_force.parse_node_in_force(config, said)}))
-
-
 def served(node):
     """Whether each export has the check, and the setting for NFS 3, as nfs-utils have understood them."""
     lines = node.read("/var/lib/nfs/etab").splitlines()
@@ -123,35 +114,9 @@ def served(node):
 @pytest.mark.parametrize(("layout", "version3"), [(CTDB, "n"), (SERVICE, "")], ids=["both serve", "one serves"])
 def test_a_new_pair_confines_its_clients_and_has_nfs3_only_in_a_service(node, tmp_path, layout, version3):
     for _ in range(2):
-        config = settled(node, loaded(tmp_path, layout + BACKUP))
-        assert (apply(node, config).returncode, config.kept) == (0, ())
-        assert served(node) == ({"backup": True}, version3)
-
-
-def test_what_is_served_stays_until_cluster_toml_decides_and_a_new_export_is_confined(node, tmp_path):
-    old = 'export."R&D" = {write = ["10.99.0.0/24"]}\n'
-    node.write("/etc/exports", "/srv/files/R&D 10.99.0.0/24(rw,no_subtree_check,fsid=1)\n")
-    node.run("mkdir '/srv/files/R&D' && exportfs -r && : >/etc/exports", check=True)
-    for _ in ("as the owner has exported it", "as a standby has it"):
-        config = settled(node, loaded(tmp_path, CTDB + old + BACKUP))
+        config = loaded(tmp_path, layout + BACKUP)
         assert apply(node, config).returncode == 0
-        assert served(node) == ({"R&D": False, "backup": True}, "")
-        first, second = (str(one.remedy) for one in kept_default_problems(config))
-        assert ('"subtree_check" to `options` of [export."R&D"]' in first, "version3 = false" in second) == (True, True)
-        node.run("exportfs -au", check=True)
-    decided = old.replace("}", ', options = "subtree_check"}') + "nfs.version3 = false\n"
-    config = settled(node, loaded(tmp_path, CTDB + decided))
-    assert apply(node, config).returncode == 0
-    assert (served(node), config.kept) == (({"R&D": True}, "n"), ())
-
-
-@pytest.mark.parametrize("option", ["subtree_check", "no_subtree_check"])
-def test_a_file_with_the_same_meaning_is_replaced_unasked(tmp_path, option):
-    config = loaded(tmp_path, f'{SERVICE}{BACKUP}export.backup.options = "insecure,{option}"')
-    (file,) = (one for one in nfs_files(config, NAMES[0]) if one.path == EXPORTS)
-    earlier = file.text.replace(option, "no_subtree_check").replace("insecure", f"insecure,{option}")
-    other = earlier.replace(f"insecure,{option}", "insecure,no_subtree_check".replace(f",{option}", ",subtree_check"))
-    assert (file.may_overwrite(earlier), file.may_overwrite(other)) == (True, False)
+        assert served(node) == ({"backup": True}, version3)
 
 
 def test_odd_names_stay_text(node, tmp_path):

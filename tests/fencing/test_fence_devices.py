@@ -10,7 +10,6 @@ import pytest
 from orchestrator.config import load
 from orchestrator.config.load import parse_config_leniently
 from orchestrator.errors import ConfigError
-from orchestrator.layers.node_file import NodeFile
 from orchestrator.subjects.fencing.files import FENCE_FOLDER, addresses_unique_to_node, render_fence_files
 from tests.fencing.fence_script_support import VICTIM, fence
 
@@ -152,32 +151,22 @@ def test_the_time_limit_is_the_agent_s_own_unless_one_is_written(fence, section,
 
 
 @pytest.mark.parametrize(
-    ("section", "why", "fencing"),
+    ("section", "why"),
     [
-        ('agent = "fence_sbd"', "cuts no power", "manual"),
-        ('agent = "fence_scsi"', "node's own disks", "manual"),
-        ('agent = "fence_heuristics_ping"', "cuts no power", "manual"),
+        ('agent = "fence_sbd"', "cuts no power"),
+        ('agent = "fence_scsi"', "node's own disks"),
+        ('agent = "fence_heuristics_ping"', "cuts no power"),
         (
             'agent = "fence_ipmilan"\naction = "reboot"\noptions = {method = "Cycle"}',
             "before the power is gone",
-            "manual",
         ),
-        ('agent = "fence_ipmilan"\noptions = {method = "cycle"}', "before the power is gone", "agent"),
-        ('agent = "fence_virsh"\noptions = {pcmk_host_map = "nas02:vm2"}', 'plug = "..."', "agent"),
+        ('agent = "fence_ipmilan"\noptions = {method = "cycle"}', "before the power is gone"),
+        ('agent = "fence_virsh"\noptions = {pcmk_host_map = "nas02:vm2"}', 'plug = "..."'),
     ],
 )
-def test_a_released_file_with_a_refused_agent_is_still_read_and_the_agent_is_not_relied_on(
-    tmp_path, section, why, fencing
-):
-    path = written(tmp_path, section)
-    (mistake,) = parse_config_leniently(path).mistakes
+def test_an_agent_that_may_not_cut_the_power_is_refused(tmp_path, section, why):
+    (mistake,) = parse_config_leniently(written(tmp_path, section)).mistakes
     assert why in mistake.what
-    config = load(path)
-    assert config.arbiter.name == fencing
-    table = render_fence_files(config)[1]
-    assert table.text.splitlines()[1].split()[2] == fencing
-    released = table.text.replace("nas02 manual", "nas02 agent")
-    assert fencing == "agent" or NodeFile(table.path, table.text, earlier=table.earlier).may_overwrite(released)
 
 
 @pytest.mark.parametrize(

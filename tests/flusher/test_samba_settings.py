@@ -7,7 +7,8 @@ from orchestrator.subjects.flusher.files import flusher_settings
 from orchestrator.subjects.flusher.on_node import settings
 from orchestrator.subjects.flusher.on_node.keeper import LAST_LINES, unreported_shares
 from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
-from orchestrator.subjects.samba.files import lacks_only_safeguards, render_samba_conf
+from orchestrator.subjects.samba.changes import describe_samba_changes
+from orchestrator.subjects.samba.files import render_samba_conf
 from tests.support.stack_cluster import FENCED, loaded
 
 OURS = "[global]\ninclude = /etc/samba/orchestrate.conf\n"
@@ -82,28 +83,15 @@ def test_a_share_with_only_a_path_is_safe_and_gets_that_by_a_plain_up(tmp_path):
     wanted = render_samba_conf(config)
     assert "\tsync always = yes\n" in wanted
     assert flusher_settings(config, config.storage_nodes[0]).gfs2_mounts == ["/opt"]
-    assert lacks_only_safeguards(wanted, PLAIN_SHARE)
+    assert not any(one.needs_consent for one in describe_samba_changes(PLAIN_SHARE, wanted))
 
 
-@pytest.mark.parametrize(
-    ("old", "new"),
-    [
-        ("/opt", "/opt/other"),
-        ("read only = no", "read only = yes"),
-        ("[public]", "[old]"),
-        ("= no\n", "= no\n\tguest ok = yes\n"),
-    ],
-)
-def test_any_other_difference_needs_apply_config(tmp_path, old, new):
-    assert not lacks_only_safeguards(render_samba_conf(loaded(tmp_path, FENCED)), PLAIN_SHARE.replace(old, new))
-
-
-def test_less_safety_needs_apply_config(tmp_path):
+def test_less_safety_needs_consent(tmp_path):
     config = loaded(tmp_path, FENCED)
     names_later = evolve(config, samba=evolve(config.samba, sync_names=False))
     unsafe = evolve(config, share={"public": evolve(config.share["public"], sync=False)})
     for less in (names_later, unsafe):
-        assert not lacks_only_safeguards(render_samba_conf(less), render_samba_conf(config))
+        assert any(one.needs_consent for one in describe_samba_changes(*map(render_samba_conf, (config, less))))
         assert not flusher_settings(less, config.storage_nodes[0]).gfs2_mounts
 
 

@@ -10,7 +10,7 @@ from orchestrator.config import load, ssh_settings
 from orchestrator.subjects.installation.node_facts import ExpectedInstallation, installation_facts
 from orchestrator.subjects.installation.settings import settings_digest
 from orchestrator.subjects.installation.steps import CALLS
-from orchestrator.subjects.preparation.probe import find_sudo_rules, remove_sudo_rules
+from orchestrator.subjects.preparation.probe import SUDO_RULE
 from orchestrator.subjects.preparation.section import PrepareSection
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -20,6 +20,7 @@ from states.model.state_enums import Node
 from states.subjects.installation.steps import ADMIT_NODES, MAKE_ACCOUNT, node_logins
 from tests.support.container_transport import ContainerTransport
 from tests.support.containers import started
+from tests.support.parts import keep, question_for
 
 NODES = ("linux-nas01", "linux-nas02")
 FUNCTIONS = read_scripts("node/look.sh", "subjects/installation/look.sh", *CALLS[MAKE_ACCOUNT].scripts)
@@ -41,6 +42,14 @@ $(grep -v "^$(uname -n) " $ON_NODE/peers)
 END
 ssh -n -F /dev/null -i $ON_NODE/key -o UserKnownHostsFile=$ON_NODE/known_hosts -l $login $address 'sudo -n printenv SUDO_USER'"""
 pytestmark = pytest.mark.timeout(1800)  # on a fresh machine it builds the image
+
+
+async def find_sudo_rules(config, transport, facts):
+    return list((await SUDO_RULE.look(question_for(config, transport, facts))).problems)
+
+
+async def remove_sudo_rules(config, transport, facts):
+    return list((await keep(SUDO_RULE, config, transport, facts)).problems)
 
 
 class Pair:
@@ -95,7 +104,7 @@ def test_the_nodes_leave_the_owners_login_which_then_loses_its_rule(pair):
     pair.send(ADMIT_NODES)
     pair.end_sudo_without_password()
     assert (pair.logins(), pair.needs_account()) == ({"owner"}, {True})
-    assert "keeps sudo" in pair.ask(remove_sudo_rules)[0]
+    assert "once all nodes answer" in pair.ask(remove_sudo_rules)[0].remedy
 
     assert [one.stdout + one.stderr for one in pair.send(MAKE_ACCOUNT)] == ["", ""]
     assert (pair.logins(), pair.needs_account()) == ({"owner"}, {False})

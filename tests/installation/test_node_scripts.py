@@ -103,7 +103,7 @@ EVERYTHING = ["enable guard", "restart guard", "enable watch", "restart watch"]
 @pytest.mark.parametrize(
     ("change", "calls"),
     [
-        ("echo new >cluster.toml", ["restart watch"]),
+        ("echo new >cluster.toml", ["reload watch"]),
         ("echo new >versions.json", EVERYTHING),
         ("echo new >watch.service", EVERYTHING),
         ("rm $ON_NODE/settings", EVERYTHING),

@@ -17,21 +17,21 @@ from orchestrator.config import load
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.layers.layer_driver_types import StepContext
-from orchestrator.layers.profiles import MODERN_PROFILE, SERVICE_PROFILE, layer_step_argv
+from orchestrator.layers.profiles import MODERN_PROFILE, SERVICE_PROFILE, expected_stack, layer_step_argv
 from orchestrator.node.records import format_drill_record, format_service_record, parse_node_records
 from orchestrator.run.history import parse_history
 from orchestrator.run.journal import Journal
-from orchestrator.subjects.adoption.in_force import NodeInForce, NodesInForce
-from orchestrator.subjects.adoption.settle_defaults import settle_defaults
 from orchestrator.subjects.exports.files import SERVER
 from orchestrator.subjects.rehearsal.record import parse_record
 from orchestrator.subjects.settings.layers import file_servers
+from orchestrator.subjects.setup.parse import read_config_files
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
-from orchestrator.text.node_parts import PLACES
+from orchestrator.text.output_sections import OutputSections
 from orchestrator.web.history_json import history_to_json
 from states.history.incidents import history_from_records
 from states.model.facts import ClusterFacts
 from states.model.goal import Step
+from states.model.state_enums import Layer
 from states.model.step_kinds import Action
 from tests.installation.released_file_server_support import (
     NODES,
@@ -52,18 +52,9 @@ def folder(tmp_path):
     return shutil.copytree(STORED, tmp_path / "nas")
 
 
-def settled(path):
-    """The configuration, after the stored nodes have said what they run with."""
-    config, nodes = load(path), NodesInForce()
-    for node in NODES:
-        there = files_of_node(node)
-        nodes.answers[node] = NodeInForce(there[PLACES["SHARES_CONF"]], {}, there[PLACES["EXPORTS_CONF"]])
-    return settle_defaults(config, nodes)
-
-
 @pytest.fixture
 def config():
-    return settled(STORED / "cluster.toml")
+    return load(STORED / "cluster.toml")
 
 
 def test_its_cluster_toml_has_no_mistakes(folder):
@@ -104,23 +95,25 @@ def test_a_nodes_records_are_read(node):
 @pytest.mark.parametrize("node", NODES)
 def test_the_file_of_a_nodes_supervisor_loads(node, config, tmp_path):
     (tmp_path / "cluster.toml").write_text(files_of_node(node)["/etc/orchestrate/node/cluster.toml"])
-    own = settled(tmp_path / "cluster.toml")
+    own = load(tmp_path / "cluster.toml")
     assert (own.service, own.share, own.export) == (config.service, config.share, config.export)
 
 
 @pytest.mark.parametrize("node", NODES)
-def test_no_file_that_it_wrote_needs_apply_config(node, config):
-    there = files_of_node(node)
-    wanted = [one for profile in (SERVICE_PROFILE, file_servers(MODERN_PROFILE)) for one in profile.files(config, node)]
-    kept = {one: there[one.path] for one in wanted if one.path in there}
-    assert {FENCE_PATH, SERVER, "/etc/samba/orchestrate.conf"} <= {one.path for one in kept}
-    assert not [one.path for one, text in kept.items() if not (one.matches_text(text) or one.may_overwrite(text))]
+@pytest.mark.parametrize("profile", [SERVICE_PROFILE, file_servers(MODERN_PROFILE)], ids=["files", "settings"])
+def test_no_file_that_it_wrote_needs_apply_config(node, config, profile):
+    there, wanted = files_of_node(node), profile.files(config, node)
+    assert {FENCE_PATH, SERVER} & there.keys() & {one.path for one in wanted}
+    said = "".join(f"==absent {one.path}\n" for one in wanted if one.path not in there)
+    said += "".join(f"\n==> {one.path} <==\n{there[one.path]}" for one in wanted if one.path in there)
+    expected = evolve(expected_stack(config, node), files=wanted)
+    fact = read_config_files(profile.name, OutputSections.parse(f"{said}\n==end 1\n"), expected)
+    assert fact.state is Layer.DOWN or fact.follows_config, fact
 
 
-@pytest.mark.parametrize("layer", ["users", "exports"])
-def test_what_it_has_prepared_on_the_mount_is_not_done_again(layer, config):
-    """Another digest for the users would restart smbd. The shares get new safeguards, so they are reloaded once."""
-    step = Step(Action.START_LAYER, "linux-nas02", "", f"{layer} files")
+def test_the_users_that_it_has_prepared_on_the_mount_are_not_prepared_again(config):
+    """Another digest for the users would restart smbd. The shares and exports get new safeguards, so they are reloaded once."""
+    step = Step(Action.START_LAYER, "linux-nas02", "", "users files")
     _, record, digest, *_ = layer_step_argv(step, StepContext(config, ClusterFacts(), ""))
     assert files_of_node("linux-nas02")[f"/run/orchestrate/prepared/{record}"] == f"{digest}\n/srv/files\n"
 

@@ -17,6 +17,7 @@ from states.subjects.disk.table import DiskWork
 from states.subjects.drill.plan import DrillPlan
 from states.subjects.drill.table import Victim
 from states.subjects.fsck.table import Check, Repair
+from states.subjects.uninstall.table import Uninstalling
 from states.subjects.versions.table import VersionState, restore_state
 from tests.support.jobs import UnrecordedJob
 from tests.support.stack_cluster import CTDB, ONE, facts_of, goal_of, loaded, with_side
@@ -39,6 +40,7 @@ WAYS = [
     ("fsck-repair", Repair.NEEDS_VERSION, None, "keep_version unmount run_fsck serve_again"),
     ("disks", DiskWork.OLD_CACHES, True, "remove_caches add_disks extend_pools add_caches stop_second grow"),
     ("disks", DiskWork.SMALL_VOLUMES, False, "grow"),
+    ("uninstall", Uninstalling.INSTALLED, None, "uninstall"),
     ("version", VersionState.UNTRIMMED, None, "trim take_snapshots finish_version"),
     ("restore", restore_state(discards=False, has_newer=True, destroys=True), None, "keep_present copy_back"),
     ("restore", restore_state(discards=False, has_newer=True, destroys=False), None, "copy_back"),
@@ -46,7 +48,7 @@ WAYS = [
     ("restore", restore_state(discards=True, has_newer=False, destroys=True), None, "copy_back"),
 ]
 ENDS = {"store_files": "Storing", "restore_files": "Restored", "finish_version": "Taken", "copy_back": "Restored"}
-ENDS |= {"fetch_and_place": "Restored"}
+ENDS |= {"fetch_and_place": "Restored", "uninstall": "Removed"}
 ROWS = [(name, row) for name in JOBS if name != "rolling" for row in MACHINES[name]]
 
 

@@ -141,7 +141,8 @@ def test_link_cut_during_the_first_sync(cluster: Cluster) -> None:
 
 
 @pytest.mark.long
-def test_a_second_orchestrator_is_turned_away(cluster: Cluster) -> None:
+def test_a_second_orchestrator_repeats_no_step(cluster: Cluster) -> None:
+    """It is turned away, or gets the lease when the first one begins to wait for the copy."""
     cluster.changes['rate = "400M"'] = 'rate = "250K"'
     first = cluster.start("up")
     assert first.stderr is not None
@@ -149,9 +150,9 @@ def test_a_second_orchestrator_is_turned_away(cluster: Cluster) -> None:
         if "copying" in line:
             break
     cluster.machine = "two"
-    said = cluster.run("up")
-    assert said.code == 75, said.err
-    assert "Another `orchestrate" in said.err
+    before, said = cluster.claims(), cluster.run("up", "--no-wait")
+    assert said.code == 0 or (said.code == 75 and "Another `orchestrate" in said.err), said.err
+    assert cluster.claims() == before
     cluster.both("drbdadm disk-options --resync-rate=400M r0")
     _, err = first.communicate(timeout=120)
     assert first.returncode == 0, err

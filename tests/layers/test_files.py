@@ -11,7 +11,7 @@ import pytest
 
 from orchestrator.config import Config
 from orchestrator.layers.layer_driver_types import StepContext
-from orchestrator.layers.node_file import NodeFile, is_package_default_file
+from orchestrator.layers.node_file import NodeFile, is_package_default_file, record_of_files
 from orchestrator.layers.profiles import (
     MODERN_PROFILE,
     expected_stack,
@@ -273,7 +273,8 @@ def test_every_file_is_written_with_its_mode(tmp_path: Path) -> None:
     found = layer_step_argv(Step(Action.START_LAYER, ONE, "", "files"), StepContext(config, facts_of(config), ""))
     assert found[0] == "write_files"
     written = [tuple(found[at : at + 3]) for at in range(1, len(found), 3)]
-    assert written == [(file.path, file.mode, file.text) for file in MODERN_PROFILE.files(config, ONE)]
+    files = list(MODERN_PROFILE.files(config, ONE))
+    assert written == [(file.path, file.mode, file.text) for file in (*files, record_of_files("files", files))]
 
 
 @pytest.mark.parametrize("last", ["UUID=2222 /home ext4 defaults\n", "UUID=2222 /home ext4 defaults", ""])

@@ -55,16 +55,16 @@ IDTYPE=sys_wwid IDNAME=naa.6 DEVNAME={name} PVID=1mq67JCmXU8laxxMw9iQg2y3khBtOJo
 
 
 @pytest.mark.parametrize(
-    ("used", "listed", "state"),
+    ("used", "listed", "is_named"),
     [
-        ("1", "/dev/sda3", L.FAILED),
-        ("1", "/dev/ubdb", L.DOWN),  # nobody else's word is in it
-        ("1", "/dev/drbd1", L.DOWN),
-        ("0", "/dev/sda3", L.DOWN),  # it is there, and not used
+        ("1", "/dev/sda3", True),
+        ("1", "/dev/ubdb", False),  # nobody else's word is in it
+        ("1", "/dev/drbd1", False),
+        ("0", "/dev/sda3", False),  # it is there, and not used
     ],
 )
 def test_a_devices_file_is_turned_off_and_not_without_a_word(
-    tmp_path: Path, config: Config, used: str, listed: str, state: Layer
+    tmp_path: Path, config: Config, used: str, listed: str, is_named: bool
 ) -> None:
     """With it LVM is blind to the filter that hides the disks below DRBD, which is all that an earlier release
     wrote."""
@@ -73,20 +73,17 @@ def test_a_devices_file_is_turned_off_and_not_without_a_word(
     world.tool("lvmconfig", f"echo use_devicesfile={used}")
     world.write("/etc/lvm/devices/system.devices", DEVICES.format(name=listed))
     assert facts(world, expected(config, OTHER))["files"][0] is L.UP, "lvmlocal.conf turns it off"
-    world.write(wanted.path, wanted.earlier[0])
+    world.write(wanted.path, wanted.text.replace("\tuse_devicesfile = 0\n", ""))
     found, words = facts(world, expected(config, OTHER))["files"]
-    assert found is state
-    assert ("LVM uses only the disks that it lists (/dev/sda3), and ignores the filter" in words) is (state is L.FAILED)
-    assert ("cluster.toml cannot keep this list: --apply-config turns it off" in words) is (state is L.FAILED)
+    assert found is L.FAILED
+    assert ("LVM uses only the disks that it lists (/dev/sda3), and ignores the filter" in words) is is_named
+    assert ("cluster.toml cannot keep this list: --apply-config turns it off" in words) is is_named
 
 
-def test_the_filter_of_an_earlier_release_is_renewed_unasked(tmp_path: Path, config: Config) -> None:
+def test_the_filter_for_an_older_lvm_is_as_it_should_be(tmp_path: Path, config: Config) -> None:
     world, _ = seen(tmp_path, config, "nothing", OTHER)
     path = "/etc/lvm/lvmlocal.conf"
     wanted = next(file for file in expected(config, OTHER).files if file.path == path)
-    assert "use_devicesfile" not in wanted.earlier[0]
-    world.write(path, wanted.earlier[0])
-    assert facts(world, expected(config, OTHER))["files"] == (L.DOWN, f"missing or older: {path}")
     world.write(path, wanted.text.replace("\tuse_devicesfile", "\t# use_devicesfile"))
     assert facts(world, expected(config, OTHER))["files"][0] is L.UP, (
         "as it is written for an LVM that knows of no such file"

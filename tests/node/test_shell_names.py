@@ -140,7 +140,7 @@ def test_scripts_take_the_paths_of_records_from_the_list():
     spelt = re.compile(rf"({'|'.join(map(re.escape, paths))})(?![\w-])")
     assert not [name for name, text in FILES.items() if spelt.search(text)]
     named = set(re.findall(r"\$\{?(\w+_(?:FILE|DIR))\b", "".join(FILES.values())))
-    assert named - {"LVM_SYSTEM_DIR"} == set(RECORD_PATHS)
+    assert named - {"LVM_SYSTEM_DIR"} == set(RECORD_PATHS) - {"WRITTEN_FILE"}  # `write_files` gets its path
 
 
 def test_no_script_is_read_without_the_paths_of_its_records():

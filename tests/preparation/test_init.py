@@ -257,9 +257,9 @@ def test_a_wrong_prepare_section_is_refused(ask, tmp_path, change):
         ("192.0.2.50/", "192.0.2.0/", "service.files.address"),
     ],
 )
-def test_an_unusable_address_is_a_mistake_that_stops_no_command(ask, tmp_path, old, new, key):
-    config = loaded(tmp_path, render_new_pair(ask(witness="nas@192.0.2.1")).replace(old, new))
-    assert [one.key for one in parse_config_leniently(config.path).mistakes] == [key]
+def test_an_unusable_address_is_a_mistake(ask, tmp_path, old, new, key):
+    (path := tmp_path / "cluster.toml").write_text(render_new_pair(ask(witness="nas@192.0.2.1")).replace(old, new))
+    assert [one.key for one in parse_config_leniently(path).mistakes] == [key]
 
 
 def test_an_unused_ssd_in_each_server_is_offered_as_a_cache(ask):

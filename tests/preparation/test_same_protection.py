@@ -6,8 +6,8 @@ import pytest
 from attrs import evolve
 
 from orchestrator.drbd.files import render_resource_file
+from orchestrator.subjects.adoption.connection_defaults import with_connection_defaults
 from orchestrator.subjects.adoption.in_force import NodeInForce, NodesInForce
-from orchestrator.subjects.adoption.settle_defaults import settle_defaults, with_connection_defaults
 from orchestrator.subjects.preparation.new_config import render_new_pair
 from orchestrator.subjects.samba.files import render_samba_conf
 from orchestrator.subjects.shares.strangers import NodeSamba, closing_lines
@@ -39,7 +39,7 @@ addresses = ["192.0.2.50/24", "192.0.2.51/24"]
 
 def on_blank_nodes(config):
     blank = NodesInForce(dict.fromkeys(config.node_names, NodeInForce("", {})))
-    return with_connection_defaults(settle_defaults(config, blank), blank, "made-up")
+    return with_connection_defaults(config, blank, "made-up")
 
 
 def without_comforts(config):

@@ -23,7 +23,7 @@ from orchestrator.cli.error_report import ErrorReport
 from orchestrator.cli.explain import explain
 from orchestrator.cli.graph import graph
 from orchestrator.cli.plan import plan_to_json as plan_document
-from orchestrator.cli.status import status_to_json as status_document
+from orchestrator.cli.status_report import status_to_json as status_document
 from orchestrator.cli.supervise import dry_run_result_to_json as verdict_document
 from orchestrator.config import Config
 from orchestrator.subjects.clients.before_move import OpenFiles

@@ -275,7 +275,6 @@ def test_the_snippets_of_the_walk_through_are_the_code() -> None:
         ROOT / "states/model/profiles.py",
         *(path for path in (ROOT / "orchestrator/subjects/nfs").iterdir() if path.is_file()),
     ]
-    assert "nfs" not in (ROOT / "orchestrator/layers/profiles.py").read_text().lower(), "its row is the only list"
     snippets = re.findall(r"^```\w+\n(.*?)^```$", walk, re.MULTILINE | re.DOTALL)
     assert len(snippets) == 4
     assert [one for one in snippets if not any(one in path.read_text() for path in paths)] == []

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import ast
 import re
 from functools import cache
 from graphlib import TopologicalSorter
-from importlib import import_module
 from pathlib import Path
 
 import pytest
 
-from states.subjects import ASKED_LATE, SUBJECTS
 from tests.project.rooms_support import named
 
 HERE = Path(__file__).parents[2]
@@ -50,8 +47,6 @@ ROOMS = {
 }
 WINGS = ("states.subjects.", "orchestrator.subjects.")
 """Each folder in these has a part for several rooms, such as its facts, its rules and its plan."""
-KNOWN_TO_CORE = Path(__file__).with_name("subjects_known_to_core.txt")
-"""Lines "MODULE SUBJECT". Delete a line when its import has gone. Do not add one: give the subject's folder the code."""
 STARTS = {"orchestrator.__main__", "orchestrator.graph"}
 """Modules that people start: they stand above everything."""
 
@@ -85,46 +80,6 @@ def _each_import(*, only_at_top=False):
                 yield module, target
 
 
-@cache
-def contract_calls():
-    """Each call of `exported_by_subjects`: its module, the subjects' file, the name, and whether an import runs it."""
-    return tuple(one for module, path in modules().items() for one in _contract_calls_in(module, path.read_text()))
-
-
-def _contract_calls_in(module, text):
-    asking = re.compile(r"(?:exported_by|tables_of|found_by)_subjects")
-    for statement in ast.parse(text).body if asking.search(text) else ():
-        for call in ast.walk(statement):
-            if isinstance(call, ast.Call) and asking.search(ast.unparse(call.func)):
-                words = [one.value for one in call.args if isinstance(one, ast.Constant)]
-                words = ["validate", *words] if "found_by" in ast.unparse(call.func) else words
-                is_at_import = isinstance(statement, ast.Assign | ast.AnnAssign)
-                yield from [(module, *words, is_at_import)] if len(words) == 2 else []
-
-
-def files_of_subjects(asker, file):
-    parent = "states" if "from states.subjects import exported" in modules()[asker].read_text() else "orchestrator"
-    return [name for subject in SUBJECTS if (name := f"{parent}.subjects.{subject}.{file}") in modules()]
-
-
-def imports_by_contract():
-    at_import = ((module, file) for module, file, _, is_at_import in contract_calls() if is_at_import)
-    return [(module, other) for module, file in at_import for other in files_of_subjects(module, file)]
-
-
-def test_each_part_of_the_contract_is_exported_and_explained():
-    """A misspelt name would leave a subject out without any error."""
-    rows = (HERE / "docs/internals/extending.md").read_text().splitlines()
-    for module, file, name, _ in contract_calls():
-        assert any(hasattr(import_module(one), name) for one in files_of_subjects(module, file)), (module, name)
-        assert any(row.startswith(f"| `{file}.py`") and f"`{name}`" in row for row in rows), (file, name)
-
-
-def test_a_supervisor_has_imported_each_part_that_a_decision_asks_for():
-    calls = [one for one in contract_calls() if one[0].startswith("states.") and one[0] != "states.machines.all_tables"]
-    assert {file for _, file, _, is_at_import in calls if not is_at_import} == set(ASKED_LATE)
-
-
 def test_imports_point_one_way():
     order = list(ROOMS)
     wrong = [
@@ -138,21 +93,37 @@ def test_imports_point_one_way():
     assert not wrong
 
 
-def subjects_known_to_core():
-    """The commands are not of the core: each one is about a subject."""
-    return {
-        f"{one} {other.split('.')[2]}"
-        for one, other in imports()
-        if other.startswith(WINGS) and not one.startswith(WINGS) and room_of(one) != "orchestrator.cli"
+def test_only_the_commands_of_a_subject_know_the_command_line():
+    """The page is to call the same operations."""
+    wrong = {
+        module
+        for module, path in modules().items()
+        if module.startswith(WINGS) and not module.endswith("command")
+        for name in named(path)
+        if re.match(r"(click|orchestrator\.cli|orchestrator\.subjects\.\w+\.\w*command)(\.|$)", name)
     }
+    assert not wrong
 
 
-def test_the_core_gets_to_know_no_further_subject():
-    assert not sorted(subjects_known_to_core() - set(KNOWN_TO_CORE.read_text().splitlines()))
-
-
-def test_an_import_that_has_gone_is_deleted_from_the_list():
-    assert not sorted(set(KNOWN_TO_CORE.read_text().splitlines()) - subjects_known_to_core())
+@pytest.mark.parametrize(
+    ("file", "name", "collector"),
+    [
+        ("probe", "PROBES", "orchestrator.probes.all_probes"),
+        ("findings", "set_up_findings", "orchestrator.probes.set_up"),
+        ("steps", "CALLS", "orchestrator.node.steps"),
+        ("layers", "SUBJECT", "orchestrator.layers.profiles"),
+        ("validate", "mistakes", "orchestrator.config.validate"),
+    ],
+)
+def test_no_subject_is_missing_from_a_list(file, name, collector):
+    having = {
+        module
+        for module, path in modules().items()
+        if module.startswith("orchestrator.subjects.") and module.endswith(f".{file}")
+        if re.search(rf"(?m)^(async )?(def )?{name}\b", path.read_text())
+    }
+    assert having
+    assert having <= {other for one, other in imports() if one == collector}
 
 
 @pytest.mark.parametrize("top", ["states", "orchestrator"])
@@ -162,14 +133,6 @@ def test_no_modules_import_each_other_in_a_circle(top):
     for one, other in imports():
         if one.startswith(top):
             order.add(one, other)
-    order.prepare()
-
-
-def test_no_part_of_a_subject_imports_the_module_that_collects_it():
-    """The part would be missed while it is half imported. An import inside a function comes later, and does no harm."""
-    order = TopologicalSorter()
-    for one, other in (*_each_import(only_at_top=True), *imports_by_contract()):
-        order.add(one, other)
     order.prepare()
 
 
@@ -204,11 +167,6 @@ def test_a_node_is_called_in_one_way():
     """Through `orchestrator.node_call`, or as a step."""
     building = {module for module, path in modules().items() if re.search(r"(?<![\w.])Command\(", path.read_text())}
     assert building == BUILD_COMMANDS
-
-
-def test_each_subject_is_in_the_list():
-    folders = {path.parent.name for path in HERE.glob("*/subjects/*/__init__.py")}
-    assert sorted(SUBJECTS) == sorted(folders)
 
 
 def test_every_folder_is_a_room():

@@ -12,7 +12,7 @@ from attrs import evolve
 from prometheus_client.parser import text_string_to_metric_families
 
 from fixtures.sim.seeds import config_for
-from orchestrator.cli.status import format_last_verify
+from orchestrator.cli.status_report import format_last_verify
 from orchestrator.config import ClusterSection, Config, NodeSection
 from orchestrator.probes.all_probes import PROBES
 from orchestrator.probes.probe import Question

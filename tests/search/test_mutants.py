@@ -89,6 +89,7 @@ def test_every_rule_of_the_stack_has_a_mutant() -> None:
     unnoticed.add("refuse_first_mount_over_files")  # its mount points are empty: tests/sim/test_as_found.py
     unnoticed.add("refuse_start_beside_other_version")  # it has no packages: tests/states/test_mixed_versions.py
     unnoticed.add("refuse_addresses_to_unfit_node")  # it moves no address: tests/ctdb/test_move.py
+    unnoticed.add("refuse_loss_without_consent")  # it edits no cluster.toml: tests/sim/test_defaults.py
     assert taken | unnoticed == {check_name(rule) for rule in LAYER_RULES}
 
 

@@ -220,7 +220,7 @@ def test_an_address_is_there_once_it_can_be_used(text, state):
 
 
 def test_the_document_of_status_has_the_services(tmp_path):
-    from orchestrator.cli.status import status_to_json
+    from orchestrator.cli.status_report import status_to_json
 
     _, seen = served_by(tmp_path, ONE)
     document = json.loads(json.dumps(status_to_json(loaded(tmp_path, SERVICE), seen, {})))

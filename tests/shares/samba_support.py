@@ -69,11 +69,12 @@ class Samba:
         return trial.parse_trial(visit, self.node.run("sh", stdin="\n".join((trial.SCRIPT, *calls)), check=True).stdout)
 
     def tops(self, *, mends=False, **shares):
-        """What `check` finds at the top folders, or what `up` says."""
+        """What `check` finds at the top folders. `mends`: after `up` has worked on them."""
         config = self.config(shares)
-        call = shlex.join(top_folders.top_folders_call(config, mends=mends))
-        said = self.node.run("sh", stdin=f"{top_folders.SCRIPT}\n{call}", check=True).stdout
-        return list(top_folders.parse_top_folders(config, self.node.name, said, mends=mends))
+        for one in (True, False) if mends else (False,):
+            call = shlex.join(top_folders.top_folders_call(config, mends=one))
+            said = self.node.run("sh", stdin=f"{top_folders.SCRIPT}\n{call}", check=True).stdout
+        return list(top_folders.parse_top_folders(config, self.node.name, said).problems)
 
     def acl(self, user, share, path, *change):
         """The errors that a client gets."""

@@ -9,7 +9,8 @@ import anyio
 import pytest
 
 from orchestrator.config import load
-from orchestrator.subjects.shares.strangers import CLOSED_CONF, close_to_strangers
+from orchestrator.subjects.shares.strangers import CLOSED_CONF, CLOSED_SAMBA
+from tests.support.parts import keep, question_for
 from tests.support.stack_cluster import facts_of
 from tests.users.pair_support import started_pair
 
@@ -46,7 +47,10 @@ def close(pair, own_lines="", *, mends=True):
     conf = pair.first.read("/etc/samba/smb.conf")
     pair.first.write("/etc/samba/smb.conf", conf.replace("[sales]", f"{own_lines}\n[sales]"))
     config = load(pair.path)
-    found = anyio.run(lambda: close_to_strangers(config, pair, facts_of(config), mends=mends))
+    if mends:
+        found = anyio.run(keep, CLOSED_SAMBA, config, pair, facts_of(config)).problems
+    else:
+        found = anyio.run(CLOSED_SAMBA.look, question_for(config, pair, facts_of(config), thorough=True)).problems
     return [one.evidence for one in found if one.about == pair.first.name]
 
 

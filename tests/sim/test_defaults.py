@@ -8,9 +8,7 @@ from attrs import evolve
 from fixtures.sim.layers.service.serving import ServiceStack, file_server_config
 from fixtures.sim.layers.stage import play, stack_config
 from fixtures.sim.routine_work import with_keys
-from orchestrator.config.tolerated_mistakes import SAMPLE_BACKUP_PASSWORD
 from orchestrator.subjects.adoption.validate import with_defaults as apply_safe_defaults
-from orchestrator.subjects.backup.section import BackupSection
 from orchestrator.subjects.shares.section import ShareSection
 from tests.sim.jobs_support import Pair
 
@@ -18,10 +16,6 @@ RESOURCE, SHARES = "/etc/drbd.d/r0.res", "/etc/samba/orchestrate.conf"
 WITHOUT_DEFAULTS = {
     "both serve": {"config": stack_config()},
     "one serves": {"config": file_server_config(opt=ShareSection()), "make": ServiceStack},
-}
-LINES_TO_WRITE = {
-    "both serve": ['clustering = "ctdb"', 'path = "."'],
-    "one serves": ['admins = ["@admins"]', 'fencing = "resource-and-stonith"'],
 }
 both_layouts = pytest.mark.parametrize("layout", WITHOUT_DEFAULTS)
 
@@ -57,28 +51,35 @@ def test_a_new_pair_has_them_all(tmp_path, layout):
             assert ('admin users = "@admins"' in shares, f"path = {mount}/opt\n" in shares) == (True, True)
             assert ("clustering = yes" in shares) == (layout == "both serve")
         assert "Nothing to do" in (await pair.type("up")).out
-        assert "default-not-in-force" not in (await pair.type("check", "--json", code=None)).out
 
     play(0, act, **WITHOUT_DEFAULTS[layout] | {"config": apply_safe_defaults(WITHOUT_DEFAULTS[layout]["config"])})
 
 
-@both_layouts
-def test_a_running_pair_gets_only_a_secret_and_a_checksum(tmp_path, layout):
+def test_a_running_pair_keeps_its_folder_and_its_plain_sambas_until_the_owner_agrees(tmp_path):
     async def act(pair):
         shares, logged = files(pair, SHARES), len(pair.scene.stack.log)
-        assert (await pair.status())["advice"] is None
-        said = await pair.type("up", "--apply-config")
-        assert all(line in " ".join(said.err.split()) for line in LINES_TO_WRITE[layout]), said
+        pair.terminal.file.write_text('[share.opt]\npath = "opt"\n')
+        planned = await pair.type("plan", code=10)
+        assert all(words in planned.out for words in ("needs your consent", "common locks", "now serves /opt/opt"))
+        assert "up --yes" in (await pair.type("up", code=3)).err
+        await pair.type("restart", "--rolling", code=3)
+        assert (files(pair, SHARES), pair.scene.stack.log[logged:]) == (shares, [])
+
+    on_running_pair(tmp_path, "both serve", act)
+
+
+def test_a_running_pair_gets_the_defaults_that_take_nothing_away(tmp_path):
+    async def act(pair):
+        assert "@admins may now administer opt." in (await pair.type("up")).out
         (first,), (second,) = secrets(pair)
-        assert (first, files(pair, SHARES)) == (second, shares)
-        assert {one.words for one in pair.scene.stack.log[logged:]} <= {"smbcontrol reload-config"}
-        assert all(("fencing" in text) == (layout == "both serve") for text in files(pair, RESOURCE))
-        assert (await pair.type("check", "--json", code=None)).out.count("default-not-in-force") == 2
+        assert first == second
+        assert all("fencing resource-and-stonith" in text for text in files(pair, RESOURCE))
+        await pair.type("plan")
         await pair.type("restart", "--rolling")
         await pair.type("verify", "r0")
         assert ((await pair.status())["advice"], secrets(pair)) == (None, [[first], [first]])
 
-    on_running_pair(tmp_path, layout, act)
+    on_running_pair(tmp_path, "one serves", act)
 
 
 def test_only_the_first_up_closes_a_cluster_toml_with_a_password_to_other_users(tmp_path):
@@ -91,17 +92,6 @@ def test_only_the_first_up_closes_a_cluster_toml_with_a_password_to_other_users(
             await pair.type(command, code=None)
             modes.append(pair.terminal.file.stat().st_mode & 0o777)
         assert modes == [0o644, 0o640, 0o644]
-
-    play(0, act, **WITHOUT_DEFAULTS["one serves"])
-
-
-def test_a_new_pair_is_refused_a_published_backup_password(tmp_path):
-    async def act(scene):
-        pair = Pair(scene, tmp_path)
-        backup = BackupSection(repository="/backups", password=SAMPLE_BACKUP_PASSWORD)
-        pair.terminal.config = evolve(scene.world.config, backup=backup)
-        assert "backup.password" in (await pair.type("up", code=2)).err
-        assert not any(machine.files.exists(RESOURCE) for machine in scene.world.machines)
 
     play(0, act, **WITHOUT_DEFAULTS["one serves"])
 
@@ -132,8 +122,8 @@ def test_a_resource_file_that_somebody_has_changed_stays(tmp_path):
         machine = pair.scene.world.machines[1]
         machine.files.write(RESOURCE, machine.files.read(RESOURCE) + "# mine\n")
         before = files(pair, RESOURCE)
-        await pair.type("up")
-        assert files(pair, RESOURCE) == before
+        assert "--apply-config" in (await pair.type("up", code=3)).err
+        assert files(pair, RESOURCE)[1] == before[1]
 
     on_running_pair(tmp_path, "one serves", act)
 

@@ -9,9 +9,10 @@ from fixtures.sim.transport import SimTransport
 from orchestrator.config.file_server import apply_file_server_defaults
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.subjects.exports.files import EXPORTS
-from orchestrator.subjects.exports.layers import remove_leftover_exports
+from orchestrator.subjects.exports.leftovers import LEFTOVER_EXPORTS
 from orchestrator.subjects.exports.section import ExportSection
 from tests.sim.service_support import ONE, OTHER, on, served
+from tests.support.parts import keep
 
 
 def exporting(*names):
@@ -41,7 +42,7 @@ def test_a_change_a_move_and_the_end_of_the_last_export():
         scene.world.config = exporting()
         facts, since = (await scene.up()).facts, len(scene.stack.log)
         assert all(node.layer("files").notes for node in facts.nodes)
-        assert not await remove_leftover_exports(scene.world.config, SimTransport(scene.world, "owner"), facts)
+        await keep(LEFTOVER_EXPORTS, scene.world.config, SimTransport(scene.world, "owner"), facts)
         assert (on(scene, OTHER, since), on(scene, ONE, since)) == (["exportfs -r"], [])
         assert not any(machine.files.exists(EXPORTS) for machine in scene.world.machines)
 

@@ -9,9 +9,10 @@ from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.probe import Question
 from orchestrator.subjects.flusher.files import FOLDER, UNIT_PATH
-from orchestrator.subjects.flusher.install import install_flushers
+from orchestrator.subjects.flusher.install import FLUSHER
 from orchestrator.subjects.flusher.on_node.settings import STATE_FILE
 from orchestrator.subjects.flusher.probe import PROBES
+from tests.support.parts import keep
 
 
 def remote_of(scene, **samba):
@@ -20,8 +21,8 @@ def remote_of(scene, **samba):
 
 
 async def install(remote):
-    found = await install_flushers(remote.config, remote.transport, await look_at_all_nodes(remote))
-    assert not [one.evidence for one in found]
+    found = await keep(FLUSHER, remote.config, remote.transport, await look_at_all_nodes(remote))
+    assert not (*found.problems, *found.differences)
 
 
 async def problems(remote):

@@ -15,10 +15,11 @@ from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import call_node
 from orchestrator.probes.probe import Question
 from orchestrator.remote_command import CommandEffect
-from orchestrator.subjects.gfs2.cache_limit import PROGRAM_PATH, UNIT, install_cache_limit
+from orchestrator.subjects.gfs2.cache_limit import CACHE_LIMIT, PROGRAM_PATH, UNIT
 from orchestrator.subjects.gfs2.probe import PROBES
 from orchestrator.subjects.updates import apt
 from tests.sim.jobs_support import APT, on_pair
+from tests.support.parts import keep
 
 
 def remote_with(scene, cached_files):
@@ -28,7 +29,7 @@ def remote_with(scene, cached_files):
 
 
 async def install(remote):
-    assert await install_cache_limit(remote.config, remote.transport, await look_at_all_nodes(remote)) == []
+    assert not (await keep(CACHE_LIMIT, remote.config, remote.transport, await look_at_all_nodes(remote))).differences
 
 
 async def nodes_with(code, remote):

@@ -306,7 +306,8 @@ def test_a_supervisor_that_dies_with_its_node_leaves_the_time_on_the_other_one(t
 def test_a_supervisor_that_does_not_lead_shows_the_history_and_tells_what_the_lost_leader_could_not(tmp_path):
     async def act(scene):
         async def stand_by_and_lead():
-            turn = await LeadWaiter(remote, ONE, world.now, lambda _: None, history).wait_for_turn()
+            observer = Observer(remote, remote.config.build_goal(Direction.UP), world.now, stands_by=True, host=ONE)
+            turn = await LeadWaiter(remote, ONE, lambda _: None, history).wait_for_turn(observer)
             with mock.patch("fixtures.sim.supervising.Observer", partial(Observer, silent=turn.silent)):
                 async with recording(scene, tmp_path / "second", ONE, turn.seen_as_standby) as second:
                     found.extend(incidents(scene, second))

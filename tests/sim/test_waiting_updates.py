@@ -12,7 +12,8 @@ from fixtures.sim.seeds import NAMES, config_for
 from fixtures.sim.transport import SimTransport
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.subjects.updates.hold_back import WAITING_FILE, daemons_of, hold_back_updates
+from orchestrator.subjects.updates.hold_back import HELD_UPDATES, WAITING_FILE, daemons_of
+from tests.support.parts import keep
 
 SETTINGS = "/etc/apt/apt.conf.d/52orchestrate", "/etc/needrestart/conf.d/orchestrate.conf", WAITING_FILE
 
@@ -60,7 +61,7 @@ def test_up_writes_the_settings_where_apt_is_and_they_go_with_the_daemons():
 
         remote = NodeScriptRunner(world.config, SimTransport(world, "owner"), world.now)
         bare = evolve(world.config, filesystem={}, share={})
-        assert await hold_back_updates(bare, remote.transport, await look_at_all_nodes(remote)) == []
+        await keep(HELD_UPDATES, bare, remote.transport, await look_at_all_nodes(remote))
         assert not any(map(debian.exists, SETTINGS))
 
     play(1, act)

@@ -4,6 +4,7 @@ import shlex
 import stat
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from attrs import evolve
@@ -57,9 +58,9 @@ def test_no_archive_is_written_where_a_mount_will_hide_it(
     monkeypatch.setattr("socket.gethostname", lambda: "laptop" if typed_on == "laptop" else ONE)
     facts = with_layer(facts_of(config), f"mount {name}", mount)
     saving = recover.SaveOptions(Path(path + below), "", True, False, False)
-    asked = config, goal_of(config), facts, (), (Consent("r0", victim, ()),), saving
+    asked = SimpleNamespace(config=config), goal_of(config), facts, (), (Consent("r0", victim, ()),), saving
     if is_refused:
         with pytest.raises(RefusedError, match="--archive FOLDER"):
-            recover._refuse_without_room(*asked, quiet=True)
+            recover._refuse_without_room(*asked)
     else:
-        recover._refuse_without_room(*asked, quiet=True)
+        recover._refuse_without_room(*asked)

@@ -30,27 +30,18 @@ def torn(*nodes):
     return facts
 
 
-def test_no_file_is_read_where_the_stack_hangs(tmp_path, monkeypatch):
+def test_no_file_is_read_where_the_stack_hangs(monkeypatch):
     async def nobody(*_, **__):
         raise AssertionError("the node was asked for its files")
 
-    class Reached:
-        async def __aenter__(self):
-            return self
-
-        async def __aexit__(self, *_):
-            return None
-
     monkeypatch.setattr(recover, "approximate_file_report", nobody)
-    monkeypatch.setattr(recover, "connect_to_nodes", lambda *_, **__: Reached())
-    monkeypatch.setattr(recover, "journal_path", lambda _: tmp_path / "journal")
-    monkeypatch.setattr(recover, "JobSite", lambda *_: SimpleNamespace(carry_out=lambda *given: given[-1]()))
+    site = SimpleNamespace(remote=None, carry_out=lambda *given: given[-1]())
     facts = torn(NAMES[1])
     found = assess_split_brain(GOAL, facts, "r0")
     assert found.split
 
     async def files(seen):
-        return await recover.list_differing_files(None, GOAL, seen, (found,), quiet=True)
+        return await recover.list_differing_files(site, GOAL, seen, (found,))
 
     reports = anyio.run(files, facts)
     (why,) = reports[found.token].unmapped

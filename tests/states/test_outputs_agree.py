@@ -7,8 +7,8 @@ from attrs import evolve
 
 from fixtures.situations import HERE, ONE, OTHER, load, situations
 from orchestrator.cli.overview import row_from_facts
-from orchestrator.cli.status import status_to_json
 from orchestrator.cli.status_plugin import cluster_plugin_line
+from orchestrator.cli.status_report import status_to_json
 from orchestrator.render import print_cluster_state
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot

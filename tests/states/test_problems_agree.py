@@ -11,8 +11,8 @@ from attrs import evolve
 from fixtures.situations import HERE, OTHER, load, situations
 from orchestrator.cli.check import findings_of_check
 from orchestrator.cli.overview import row_from_facts
-from orchestrator.cli.status import print_status, status_to_json
 from orchestrator.cli.status_plugin import cluster_plugin_line
+from orchestrator.cli.status_report import print_status, status_to_json
 from orchestrator.render import print_findings
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot

@@ -3,7 +3,7 @@
 import anyio
 import pytest
 
-from orchestrator.cli.status import status_to_json
+from orchestrator.cli.status_report import status_to_json
 from orchestrator.subjects.shares.trial import find_refusing_shares
 from states.model.facts import LayerFact
 from states.model.remedy import ManualTaskKind

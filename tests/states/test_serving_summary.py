@@ -8,7 +8,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import ONE, OTHER, Situation, pair, situations
-from orchestrator.cli.status import status_to_json
+from orchestrator.cli.status_report import status_to_json
 from orchestrator.text.wrap_text import one_sentence_per_line, wrap_to_width
 from states.health.serving_summary import ServingState, ServingSummary, summarize_serving
 from states.health.unserved import LOCKS_WAIT, facts_with_probed_outages

@@ -8,7 +8,7 @@ import pytest
 
 from fixtures.rules import step_violation
 from fixtures.situations import situations
-from orchestrator.cli.status import status_to_json
+from orchestrator.cli.status_report import status_to_json
 from orchestrator.config import Config
 from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
 from orchestrator.drbd.files import render_resource_file

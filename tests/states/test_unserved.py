@@ -7,7 +7,7 @@ import json
 import pytest
 from attrs import evolve
 
-from orchestrator.cli.status import status_to_json
+from orchestrator.cli.status_report import status_to_json
 from orchestrator.subjects.service.health_checks import checked_addresses
 from states.health.unserved import (
     address_on_no_node_problem,

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 from attrs import evolve
 
 from fixtures.layer_facts import example_layer_fact
 from fixtures.situations import NAMES, pair
 from orchestrator.config import Config, load
-from orchestrator.subjects.adoption.validate import without_defaults
+from orchestrator.subjects.adoption import validate
 from states.model.facts import ClusterFacts, OperationClaimFact
 from states.model.goal import Goal
 from states.model.state_enums import Direction, Layer, Node, Role
@@ -87,8 +89,10 @@ def loaded(folder: Path, text: str = FENCED) -> Config:
     its Sambas are plain, and serve the whole file system. Raises ConfigError."""
     path = folder / "cluster.toml"
     path.write_text(text)
-    config = load(path)
-    return evolve(without_defaults(config, config.assumed), kept=()) if "public" in config.share else config
+    with (
+        mock.patch.object(validate, "with_defaults", lambda config: config) if "share.public" in text else nullcontext()
+    ):
+        return load(path)
 
 
 def goal_of(config: Config, way: Direction = Direction.UP, **changes: Any) -> Goal:

@@ -4,7 +4,6 @@ from pathlib import Path
 
 import pytest
 
-from states.subjects import SUBJECTS
 from tests.tiers import durations
 from tests.tiers.affected import affected_files, topics
 from tests.tiers.imports import ROOT
@@ -22,7 +21,10 @@ def test_each_file_on_real_kernels_has_its_topics():
 
 def test_each_topic_is_a_subject_or_a_folder_of_the_product():
     folders = {path.name for top in ("orchestrator", "states") for path in (ROOT / top).iterdir() if path.is_dir()}
-    assert {topic for about in topics().values() for topic in about} <= {*SUBJECTS, *folders}
+    assert {topic for about in topics().values() for topic in about} <= {
+        *folders,
+        *(one.name for one in ROOT.glob("*/subjects/*")),
+    }
 
 
 @pytest.mark.parametrize(

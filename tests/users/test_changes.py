@@ -7,7 +7,7 @@ from click.testing import CliRunner
 
 from orchestrator.config import load
 from orchestrator.errors import ConfigError
-from orchestrator.subjects.users import account_commands
+from orchestrator.subjects.users import account_command
 from orchestrator.subjects.users import command as users
 from states.subjects.users import changes
 from states.subjects.users.accounts import Accounts, Group, User
@@ -89,7 +89,7 @@ def test_a_list_that_is_not_understood_is_not_taken_for_a_shorter_one(line):
     ],
 )
 def test_unfit_input_is_refused_without_showing_the_password(tmp_path, monkeypatch, name, password):
-    monkeypatch.delattr(account_commands, "connect_to_nodes")
+    monkeypatch.delattr(account_command, "connect_to_nodes")
     (path := tmp_path / "cluster.toml").write_text(CLUSTER)
     done = CliRunner().invoke(users.user, ["add", "--password-stdin", "--", name], password, obj={"config": path})
     assert isinstance(done.exception, ConfigError)

@@ -11,8 +11,8 @@ from click.testing import CliRunner
 
 from orchestrator.config import load
 from orchestrator.errors import ConfigError, StepFailedError
-from orchestrator.subjects.users import add_from_table as add_user_table
 from orchestrator.subjects.users import command as users
+from orchestrator.subjects.users import table_command as add_user_table
 from orchestrator.subjects.users.node_calls import AccountNodes
 from orchestrator.subjects.users.user_table import parse_user_table
 from orchestrator.transport import CommandExited

@@ -6,14 +6,13 @@ import re
 import subprocess
 from functools import partial
 
-import anyio
 import pytest
 
 from fixtures.lab.containers import NAMES
 from orchestrator.config import load
-from orchestrator.subjects.shares.top_folders import tend_top_folders
 from tests.support.containers import started
 from tests.support.manual import manual_text
+from tests.support.parts import protect_top_folders
 from tests.users.pair_support import CLUSTER, OWN_SHARES, PREPARE, Pair
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]  # the image may have to be built
@@ -143,10 +142,10 @@ def test_everybody_has_the_rights_of_before(tmp_path):
         (tmp_path / "users.csv").write_text(TABLE)
         pair.serve(first)
         first.run("install -d -m 2770 -g smb-shares /srv/files/office", check=True)
-        up = partial(anyio.run, partial(tend_top_folders, load(pair.path), pair, first.name, mends=True))
+        up = partial(protect_top_folders, load(pair.path), pair, first.name)
         for line in re.findall(r"^ {7}orchestrate (\S.*)", PAGE, re.MULTILINE):
             if line.startswith("up"):  # containers have no DRBD, so this is only the end of `up`
-                assert {one.code for one in up()} <= {"share-top-mended"}
+                assert not up()
             elif line.startswith("move-in"):
                 copies_twice(pair, line, first, old)
             elif line.startswith("check-files"):

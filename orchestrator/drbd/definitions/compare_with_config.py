@@ -33,6 +33,7 @@ from orchestrator.drbd.definitions.parse_dump import (
     with_host_names_of,
 )
 from orchestrator.text.config_syntax_helpers import FENCE_PATH, GENERATED_FILE_NOTICE
+from states.model.change import Change
 from states.model.connection_settings import MUST_MATCH_DEFAULTS
 from states.model.fast_evolve import evolve
 from states.model.resource_on_node import DefinitionFact, Settings
@@ -167,8 +168,7 @@ def _compare_with_wanted(
     written = _is_written_by_orchestrate(mine, told) and not as_found
     # the file alone, because the dump also has the options of `common`
     if written and (own := next((one for one in parse_definitions(told.file) if one.name == mine.name), None)):
-        keyed = frozenset(option for option, key in KEYS.items() if key in given)
-        ours = with_tuning_of_own_file(ours, own, keyed, edited=not is_unchanged(told.file))
+        ours = with_tuning_of_own_file(ours, own, edited=not is_unchanged(told.file))
         left = (option for option, key in LEFT_TO_THE_NODES.items() if key not in given and option in own.options)
         ours = evolve(ours, options={option: own.options[option] for option in left} | ours.options)
     named = {option for option in ours.options if written or KEYS.get(option, "") in given or option not in KEYS}
@@ -278,8 +278,14 @@ def _compare_existing_definition(
         return _definition_with_obstacle(Layer.FAILED, same, hindrance)
     remedy = f"{keep}; or run again with --apply-config" if keep else "run again with --apply-config"
     new = wanted.rstrip("\n") if renumbered else apply_option_changes(text, mine.name, tuple(changes))
-    follows = written and is_unchanged(text) and not any(map(_could_cost_data, changes))
-    return DefinitionFact(Layer.FAILED, detail, where, remedy=remedy, old=text, new=new, follows_config=follows)
+    told_changes = tuple(_change_for_owner(mine.name, one) for one in changes if written and is_unchanged(text))
+    return DefinitionFact(Layer.FAILED, detail, where, remedy=remedy, old=text, new=new, changes=told_changes)
+
+
+def _change_for_owner(resource: str, change: OptionChange) -> Change:
+    is_risky = _could_cost_data(change)
+    risk = " That changes its disks or takes a safeguard away, so a slip can cost data." * is_risky
+    return Change(f"DRBD's resource {resource} gets another {_describe_change(change)}.{risk}", needs_consent=is_risky)
 
 
 def _could_cost_data(change: OptionChange) -> bool:

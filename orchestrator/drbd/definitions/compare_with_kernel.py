@@ -39,22 +39,13 @@ TUNING_KEYS: dict[Option, str] = {
 FLUSHES = (("disk", "disk-flushes"), ("disk", "md-flushes"))
 FITTED_TO_THE_DISK = frozenset({"rs-discard-granularity"})
 """The kernel rounds it to what the disk can discard, so the running value cannot be compared."""
-EARLIER_DEFAULTS: dict[Option, str] = {("net", "max-buffers"): "8000", ("disk", "c-max-rate"): "700M"}
-"""What earlier releases wrote without a key. Such a file stays as it is."""
 
 
-def with_tuning_of_own_file(
-    ours: DefinedResource, mine: DefinedResource, named: frozenset[Option], *, edited: bool
-) -> DefinedResource:
+def with_tuning_of_own_file(ours: DefinedResource, mine: DefinedResource, *, edited: bool) -> DefinedResource:
     """What is wanted of a file that `orchestrate` wrote (`mine`). An option whose key has left cluster.toml goes back
-    to DRBD's default, unless a person has `edited` the file. `named`: the options that cluster.toml has keys for."""
+    to DRBD's default, unless a person has `edited` the file."""
     dropped = {option: DEFAULTS[option] for option in TUNING_KEYS if option in mine.options and not edited}
-    kept = {
-        option: value
-        for option, value in EARLIER_DEFAULTS.items()
-        if option in ours.options and option not in named and mine.options.get(option) == value
-    }
-    return evolve(ours, options={**dropped, **ours.options, **kept}) if dropped or kept else ours
+    return evolve(ours, options={**dropped, **ours.options}) if dropped else ours
 
 
 GUARD_OPTIONS = frozenset(option for option in DEFAULTS if option[1] in WRITE_GUARD_SETTINGS)

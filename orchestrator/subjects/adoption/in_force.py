@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
-from pathlib import Path
 
 import anyio
 from attrs import define, field, frozen
@@ -12,7 +10,6 @@ from attrs import define, field, frozen
 from orchestrator.config import Config
 from orchestrator.drbd.definitions.checksum_line import is_unchanged
 from orchestrator.drbd.definitions.parse_dump import DefinedResource, Option, parse_definitions
-from orchestrator.durable_files import write_atomically
 from orchestrator.node_call import call_node, complaint_of, output_of
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.node_parts import PLACES
@@ -44,13 +41,10 @@ class ResourceInForce:
 
 @frozen
 class NodeInForce:
-    """`shares`: the text of our file for Samba; "" if the node has none. `resources`: those that it defines. `exports`:
-    the lines of ours, and of all that it serves now. `nfs_settings`: the text of our part of nfs.conf."""
+    """`shares`: the text of our file for Samba; "" if the node has none. `resources`: those that it defines."""
 
     shares: str
     resources: Mapping[str, ResourceInForce]
-    exports: str = ""
-    nfs_settings: str = ""
 
 
 @define
@@ -86,12 +80,12 @@ def parse_node_in_force(config: Config, text: str) -> NodeInForce:
                 resources[name] = ResourceInForce(
                     one.options, is_ours, not is_unchanged(file), connections, endpoints_of(one)
                 )
-    return NodeInForce(said.get("shares") or "", resources, said.get("exports") or "", said.get("nfs-settings") or "")
+    return NodeInForce(said.get("shares") or "", resources)
 
 
-async def read_nodes_in_force(config: Config, transport: Transport, *, wants_all: bool) -> NodesInForce:
+async def read_nodes_in_force(config: Config, transport: Transport) -> NodesInForce:
     """Ask all nodes at once. A node that knows the pair answers for a silent one, so that a lost node holds nothing up.
-    `wants_all`: wait for the others as long as that node is connected to them."""
+    The others are waited for as long as that node is connected to them."""
     found = NodesInForce()
 
     async def ask(node: str) -> None:
@@ -100,31 +94,12 @@ async def read_nodes_in_force(config: Config, transport: Transport, *, wants_all
             found.silent[node] = complaint_of(outcome)
             return
         answer = found.answers[node] = parse_node_in_force(config, text)
-        is_enough = not wants_all or not all(one.is_at_rest for one in answer.resources.values())
+        is_enough = not all(one.is_at_rest for one in answer.resources.values())
         if answer.resources and is_enough and node in config.storage_nodes:
             scope = group.cancel_scope
             scope.deadline = min(scope.deadline, anyio.current_time() + LATER_ANSWER_SECONDS)
 
     async with anyio.create_task_group() as group:
-        for name in config.node_names if wants_all else config.storage_nodes:
+        for name in config.node_names:
             group.start_soon(ask, name)
     return found
-
-
-def _record_beside(journal: Path) -> Path:
-    return journal.with_suffix(".defaults.json")
-
-
-def record_defaults_in_force(config: Config, journal: Path) -> None:
-    """Note that the nodes have the assumed defaults, so that later commands need not ask. Raises OSError."""
-    if config.assumed or _record_beside(journal).exists():
-        write_atomically(_record_beside(journal), json.dumps(sorted(map(str, config.assumed))).encode())
-
-
-def are_defaults_known_in_force(config: Config, journal: Path) -> bool:
-    """Whether an `up` from this machine has given the nodes all assumed defaults. True if there are none."""
-    try:
-        known = set(json.loads(_record_beside(journal).read_bytes()))
-    except (OSError, ValueError, TypeError):  # the nodes are asked instead
-        known = set()
-    return known >= set(map(str, config.assumed))

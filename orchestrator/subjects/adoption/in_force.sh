@@ -5,10 +5,6 @@ in_force() { # SHARES_CONF RESOURCE...
 	which_generation
 	say shares
 	[ ! -e "$1" ] || cat "$1" || return
-	say exports
-	for file in $EXPORTS_CONF /var/lib/nfs/etab; do [ ! -e "$file" ] || cat "$file" || return; done
-	say nfs-settings
-	[ ! -e "$NFS_CONF" ] || cat "$NFS_CONF" || return
 	shift
 	for name; do
 		say file "$name"

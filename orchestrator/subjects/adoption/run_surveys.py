@@ -4,23 +4,21 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Mapping
-from pathlib import Path
 
 import anyio
 from attrs import define, field, frozen
 
-from orchestrator.config import Config
-from orchestrator.config.tolerated_mistakes import sample_password_problems
+from orchestrator.config import Config, load
 from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.node_call import call_node
-from orchestrator.subjects.adoption.fill_config_from_nodes import complete_config_from_surveys
-from orchestrator.subjects.adoption.in_force import are_defaults_known_in_force, read_nodes_in_force
-from orchestrator.subjects.adoption.node_survey import SCRIPT, NodeSurvey, parse_node_survey
-from orchestrator.subjects.adoption.settle_defaults import (
+from orchestrator.subjects.adoption.connection_defaults import (
     refuse_copy_among_clients,
-    settle_defaults,
     with_connection_defaults,
 )
+from orchestrator.subjects.adoption.fill_config_from_nodes import complete_config_from_surveys
+from orchestrator.subjects.adoption.in_force import read_nodes_in_force
+from orchestrator.subjects.adoption.node_survey import SCRIPT, NodeSurvey, parse_node_survey
+from orchestrator.subjects.shares.kept_folders import KeptFolders, find_kept_folders
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Transport
 from states.model.goal import RefusalKind, Refused
@@ -84,41 +82,30 @@ async def survey_and_complete_config(config: Config, transport: Transport) -> Co
     return complete_config_from_surveys(config, answers.surveys.values())
 
 
-async def settle_defaults_by_nodes(config: Config, transport: Transport, journal: Path) -> Config:
-    """Take back the defaults that the nodes run without. Raises RefusedError if they have to be asked, and none
-    answers."""
-    if are_defaults_known_in_force(config, journal):
-        return config
-    nodes = await read_nodes_in_force(config, transport, wants_all=False)
-    if not nodes.answers:
-        raise RefusedError(no_node_answers_refusal(nodes.silent))
-    return settle_defaults(config, nodes)
-
-
 @frozen
 class ConfigToApply:
-    """`is_new_pair`: the nodes have nothing of this configuration yet."""
+    """`is_new_pair`: the nodes have nothing of this configuration yet. `kept_folders`: lines that `config` has, and its
+    file does not have yet."""
 
     config: Config
     is_new_pair: bool = False
+    kept_folders: KeptFolders | None = None
 
 
-async def complete_config_to_apply(config: Config, transport: Transport, journal: Path) -> ConfigToApply:
+async def complete_config_to_apply(written: Config, transport: Transport) -> ConfigToApply:
     """Return the configuration that `up` applies. Raises RefusedError for a new pair that would replicate among its
-    clients, and if no node says whether a default would change the pair. Raises ConfigError for a new pair whose backup
-    has a published password."""
-    config = await survey_and_complete_config(config, transport)
-    if config.cluster.uses_cman or (config.found.keys() == config.resource.keys() and not config.assumed):
+    clients, and ConfigError."""
+    config = await survey_and_complete_config(written, transport)
+    if config.cluster.uses_cman or (config.found.keys() == config.resource.keys() and not config.share):
         return ConfigToApply(config)
-    nodes = await read_nodes_in_force(config, transport, wants_all=True)
-    if not nodes.answers and not are_defaults_known_in_force(config, journal):
-        raise RefusedError(no_node_answers_refusal(nodes.silent))
+    nodes = await read_nodes_in_force(config, transport)
     if refused := refuse_copy_among_clients(config, nodes):
         raise RefusedError(refused)
-    if nodes.is_new_pair(config) and not config.backup.restore and (found := list(sample_password_problems(config))):
-        raise ConfigError(found[0])
-    complete = with_connection_defaults(settle_defaults(config, nodes), nodes, secrets.token_hex(SECRET_BYTES))
-    return ConfigToApply(complete, nodes.is_new_pair(config))
+    kept = next(filter(None, (find_kept_folders(written, one.shares) for one in nodes.answers.values())), None)
+    if kept is not None:
+        config = await survey_and_complete_config(load(written.path, kept.after), transport)
+    complete = with_connection_defaults(config, nodes, secrets.token_hex(SECRET_BYTES))
+    return ConfigToApply(complete, nodes.is_new_pair(config), kept)
 
 
 def no_node_answers_refusal(silent: Mapping[str, str]) -> Refused:

@@ -28,12 +28,12 @@ from orchestrator.subjects.audit.events import FileAction, FileEvent
 from orchestrator.subjects.audit.log import Search, fold
 from orchestrator.subjects.flusher.samba_lines import is_audited
 from orchestrator.subjects.recycle.restore import find_in_bin
-from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.command import json_option, read_versions_config, shown
 from orchestrator.subjects.versions.node_commands import run_on_node
 from orchestrator.subjects.versions.pair import look_at_versions
 from orchestrator.subjects.versions.paths import PathInMount, as_typed, format_time, parse_path
 from orchestrator.subjects.versions.validate import served_folders
+from orchestrator.text.columns import align_columns
 from orchestrator.transport import Transport
 from states.subjects.ransomware.incident import Client
 

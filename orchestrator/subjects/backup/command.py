@@ -39,7 +39,7 @@ from orchestrator.subjects.backup.nodes import (
 from orchestrator.subjects.backup.restore import follow_job
 from orchestrator.subjects.backup.sheet import SheetTrial, render_sheet, try_repository
 from orchestrator.subjects.backup.start import BackupResult, BackupWish, make_backup
-from orchestrator.subjects.users.account_commands import align_columns
+from orchestrator.text.columns import align_columns
 from states.model.size_format import format_size
 from states.subjects.backup.causes import BLANK_DISK
 from states.subjects.backup.place import place_option

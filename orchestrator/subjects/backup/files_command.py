@@ -31,8 +31,8 @@ from orchestrator.subjects.backup.get_back import (
     shown_path,
 )
 from orchestrator.subjects.backup.nodes import BackupNodes, require_backup_section
-from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.paths import as_typed, format_time, parse_path
+from orchestrator.text.columns import align_columns
 from states.model.job import JobKind
 from states.model.size_format import format_size
 from states.subjects.backup.place import place_option

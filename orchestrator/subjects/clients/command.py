@@ -29,9 +29,9 @@ from orchestrator.subjects.clients.choose import (
     shown_path,
 )
 from orchestrator.subjects.clients.look import Clients, HeldFile, Session, look_at_clients
-from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.paths import format_time, parse_path
 from orchestrator.subjects.versions.validate import served_folders
+from orchestrator.text.columns import align_columns
 from orchestrator.text.sanitize import printable
 from orchestrator.transport import Transport
 

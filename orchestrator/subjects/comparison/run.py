@@ -4,20 +4,12 @@ from __future__ import annotations
 
 import secrets
 import shlex
-import sys
 from collections.abc import Collection, Iterator
-from functools import partial
 
-import anyio
-import click
 from attrs import frozen
 
-from orchestrator.advice_output import finding_to_json
-from orchestrator.cli.busy_notice import run_with_busy_notice
-from orchestrator.cli.common import connect_to_nodes
 from orchestrator.config import Config
 from orchestrator.node_call import ask_each, printed_by, run_program
-from orchestrator.render import print_findings
 from orchestrator.subjects.comparison.parse import parse_node_setup
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts, strip_shell_comments
@@ -136,22 +128,3 @@ def _script(config: Config, served: ComparedServer, node: str) -> str:
 
 
 MOST_SHOWN = 8
-
-
-async def _compare(config: Config, facts: ClusterFacts, services: Collection[str], quiet: bool) -> tuple[Problem, ...]:
-    async with connect_to_nodes(config) as remote:
-        return await run_with_busy_notice(
-            "Comparing the nodes", partial(compare_nodes, remote.transport, config, facts, services), quiet=quiet
-        )
-
-
-def warn_of_differences(
-    config: Config, facts: ClusterFacts, services: Collection[str], *, quiet: bool = False
-) -> list[dict[str, object]]:
-    """Print them on stderr as `check` does, and return them for --json."""
-    found = anyio.run(_compare, config, facts, services, quiet)
-    if found and not quiet:
-        print_findings(found[:MOST_SHOWN], sys.stderr)
-    if len(found) > MOST_SHOWN and not quiet:
-        click.echo(f"To see {len(found) - MOST_SHOWN} more: orchestrate check", err=True)
-    return [finding_to_json(one, config.path) for one in found]

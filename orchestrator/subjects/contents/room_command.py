@@ -21,10 +21,10 @@ from orchestrator.run.job import JobSite
 from orchestrator.subjects.contents.room import RoomReport, Use, measure_room
 from orchestrator.subjects.contents.trees import look_at_trees, places_of
 from orchestrator.subjects.quotas.limits import ask_quotas
-from orchestrator.subjects.users.account_commands import align_columns
 from orchestrator.subjects.versions.files import guard_settings
 from orchestrator.subjects.versions.paths import format_time
 from orchestrator.subjects.versions.take import take_version
+from orchestrator.text.columns import align_columns
 from orchestrator.text.sanitize import printable
 from states.model.size_format import format_size
 from states.subjects.quotas.problems import QuotaUse

@@ -8,11 +8,12 @@ import shlex
 from collections.abc import Iterator
 
 from orchestrator.config import Config, replication_address
-from orchestrator.layers.node_file import NodeFile
+from orchestrator.layers.node_file import NodeFile, TextsOnNode
 from orchestrator.subjects.ctdb.follow import WATCH_FUNCTIONS
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
+from states.model.change import Change
 
 CTDB_CONF, CTDB_NODES = "/etc/ctdb/ctdb.conf", "/etc/ctdb/nodes"
 EVENT_SCRIPT = PLACES["CTDB_EVENT_SCRIPT"]
@@ -106,12 +107,18 @@ def ctdb_files(config: Config, node: str) -> Iterator[NodeFile]:
         addresses = "".join(f"{replication_address(config, name)}\n" for name in config.storage_nodes)
         yield NodeFile(CTDB_NODES, addresses)
         timeout = _leader_timeout_lines(config) if config.samba.addresses else ()  # only then the tunables are ours
-        yield NodeFile(CTDB_CONF, render_ctdb_conf(config, *timeout), earlier=(render_ctdb_conf(config),))
+        yield NodeFile(CTDB_CONF, render_ctdb_conf(config, *timeout))
     if runs_ctdb(config, node) and config.samba.addresses:
-        # ctdb's own list needs the node's interfaces. This one makes a change wait for --apply-config.
+        # ctdb's own list needs the node's interfaces. This one makes a change wait for `up`.
         wished = join_nonempty_lines(*sorted(wished_addresses(config)), config.samba.interface)
-        yield NodeFile(PLACES["CTDB_ADDRESSES"], wished)
+        yield NodeFile(PLACES["CTDB_ADDRESSES"], wished, describe=_describe_address_changes)
         yield NodeFile("/etc/ctdb/events/legacy/10.interface.options", INTERFACE_OPTIONS)
         yield NodeFile(EVENT_SCRIPT, render_event_script(config), "0755", ours=True)
         hook = join_nonempty_lines(f"# {GENERATED_FILE_NOTICE}", read_scripts("subjects/ctdb/spare_monitors.sh"))
         yield NodeFile(SCRIPTS_HOOK, hook, "0755", ours=True)
+
+
+def _describe_address_changes(file: NodeFile, on_node: TextsOnNode) -> Iterator[Change]:
+    old, new = ({line for line in text.split() if "/" in line} for text in (on_node(file.path), file.text))
+    yield from (Change(f"Clients can now use the address {one}.") for one in sorted(new - old) if old)
+    yield from (Change(f"Clients lose the address {one}.", needs_consent=True) for one in sorted(old - new))

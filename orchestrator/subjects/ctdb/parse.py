@@ -16,7 +16,7 @@ from orchestrator.layers.state_reader_helpers import (
     is_daemon_running,
 )
 from orchestrator.subjects.ctdb.files import wished_addresses
-from orchestrator.subjects.setup.parse import config_files_state
+from orchestrator.subjects.setup.parse import read_config_files
 from orchestrator.text.output_sections import OutputSections
 from states.model.address_move import NO_MOVE, AddressMove, Unreached
 from states.model.facts import LayerFact
@@ -67,7 +67,7 @@ def _undone_change(sections: OutputSections, expected: ExpectedStack) -> str:
 
 def _has_current_files(sections: OutputSections, expected: ExpectedStack) -> bool:
     """Until a changed cluster.toml is applied, clients are served as before."""
-    return config_files_state(sections, expected)[0] is UP
+    return read_config_files("files", sections, expected).state is UP
 
 
 def count_plain_users(sections: OutputSections) -> int | None:

@@ -10,13 +10,13 @@ from xml.sax.saxutils import escape
 from orchestrator.config import Config
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.node_call import ask_each, call_node, output_of
-from orchestrator.remote_command import CommandEffect
+from orchestrator.probes.kept_part import KeptPart, PartWork
+from orchestrator.probes.probe import Answer, Question
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import PACKAGE, read_scripts
-from orchestrator.transport import Transport
+from states.machines.kept_part import Difference, PartState
 from states.model.distributions import DISCOVERY_UNITS
-from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_repair
 
@@ -97,7 +97,6 @@ def announcer_unit(config: Config) -> str:
 
 NOT_ANNOUNCED = ProblemKind("not-announced", Severity.NOTICE)
 """A note, because clients that know the address or a name in DNS are served."""
-LIMIT_SECONDS = 90.0
 _VALUES = {
     "unit": UNIT,
     "unit_path": UNIT_PATH,
@@ -109,41 +108,54 @@ SCRIPT = "".join(f"{name}={shlex.quote(value)}\n" for name, value in _VALUES.ite
 SCRIPT += read_scripts("node/own_unit.sh", "subjects/discovery/calls.sh")
 
 
-async def install_announcers(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Install the announcer on each reachable storage node, or remove it if `announce` is off. Returns the problems.
-    Changes nothing on a node that is as cluster.toml says already."""
-    mounts = [mount for mount in config.mounts.values() if mount]
-    if not mounts:
-        return []
-    call: Call = ("remove_announcer",) if config.share else ("remove_announcer_of", *mounts)
+STATES = {
+    "older": (PartState.DIFFERENT, f"{UNIT_PATH} is missing or older"),
+    "stopped": (PartState.STOPPED, f"{UNIT} does not run"),
+    "unwanted": (PartState.UNWANTED, f"{UNIT} is installed"),
+}
+"""By the first line of calls.sh, each with what was seen."""
+
+
+async def look_at_announcers(question: Question) -> Answer:
+    """With `announce` off, an announcer is unwanted."""
+    config, mounts = question.config, [mount for mount in question.config.mounts.values() if mount]
+    call: Call = ("find_announcer",) if config.share else ("find_announcer_of", *mounts)
     if config.samba.announce:
-        words = (word for pair in announcer_files(config).items() for word in pair)
-        call = ("install_announcer", announcer_unit(config), *words)
-    return await _call_each(config, transport, facts, call, CommandEffect.IDEMPOTENT)
+        call = ("look_announcer", announcer_unit(config))
 
-
-async def announcer_findings(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Return a finding for each node whose announcer does not work, for `check`."""
-    if not config.samba.announce:
-        return []
-    return await _call_each(config, transport, facts, ("look_announcer", announcer_unit(config)), CommandEffect.READ)
-
-
-async def _call_each(
-    config: Config, transport: Transport, facts: ClusterFacts, call: Call, effect: CommandEffect
-) -> list[Problem]:
     async def ask(node: str) -> list[str]:
-        outcome = await call_node(transport, node, SCRIPT, call, effect=effect, limit=LIMIT_SECONDS)
+        outcome = await call_node(question.remote.transport, node, SCRIPT, call)
         said = output_of(outcome)
         return [str(outcome)] if said is None else list(dict.fromkeys(said.splitlines()))
 
-    answers = await ask_each((name for name in config.storage_nodes if facts.node(name).reachable), ask)
-    return [_problem(config, node, lines) for node, lines in answers.items() if lines]
+    answers = {node: lines for node, lines in (await ask_each(question.storing * bool(mounts), ask)).items() if lines}
+    words = f"{{}} {'announces' if config.samba.announce else 'no longer announces'} the pair to Explorer and Finder."
+    return Answer(
+        (_problem(config, node, lines) for node, lines in answers.items()),
+        differences=(
+            Difference.of(node, STATES[lines[0]][0], words.format(node))
+            for node, lines in answers.items()
+            if lines[0] in STATES
+        ),
+    )
 
 
 def _problem(config: Config, node: str, lines: list[str]) -> Problem:
     what = f"Explorer or Finder may not list the pair while {node} serves"
     advice = advise_repair(node, f"on {node}, see `journalctl -u {UNIT}`, and install what is missing", UP)
     if not config.samba.announce:
-        what, advice = f"{node} may still announce the pair", Advice("to try again", UP)
-    return Problem(NOT_ANNOUNCED, node, what, "; ".join(lines), advice)
+        what, advice = f"{node} may still announce the pair", Advice("to end that", UP)
+    return Problem(
+        NOT_ANNOUNCED, node, what, "; ".join(STATES[one][1] if one in STATES else one for one in lines), advice
+    )
+
+
+async def _apply(work: PartWork) -> None:
+    if work.difference.state is PartState.UNWANTED:
+        await work.call(SCRIPT, ("remove_announcer",))
+    else:
+        words = (word for pair in announcer_files(work.config).items() for word in pair)
+        await work.call(SCRIPT, ("install_announcer", announcer_unit(work.config), *words))
+
+
+ANNOUNCER = KeptPart("announcer", look_at_announcers, _apply)

@@ -89,17 +89,24 @@ def _with_sizes(config: Config, volume_kib: int) -> Config:
     return evolve(config, resource=resources, filesystem=config.filesystem | {above[0]: grown})
 
 
+async def find_disk_work(remote: NodeScriptRunner) -> tuple[DiskPlan, ClusterFacts] | None:
+    """Return the work, and the facts for its sizes; None if the disks need nothing. Raises as `plan_disk_work`."""
+    plan = await plan_disk_work(remote)
+    if plan is None or not (plan.volume_kib or plan.lines):
+        return None
+    facts = await look_at_all_nodes(remote.with_config(plan.sized))
+    is_due = plan.lines or _stops_second(plan, facts) or build_plan(plan.goal, facts).items
+    return (plan, facts) if is_due else None
+
+
 async def work_on_disks(typed: Invocation, before: RunOutcome) -> RunOutcome:
     """Do what the disks need, while both nodes run. Raises RefusedError before the first change, and what the engine
     raises."""
     async with typed.job_site() as site:
-        plan = await plan_disk_work(site.remote)
-        if plan is None or not (plan.volume_kib or plan.lines):
+        if (found := await find_disk_work(site.remote)) is None:
             return before
+        plan, facts = found
         sized = typed.with_config(plan.sized)
-        facts = await sized.look()
-        if not plan.lines and not build_plan(plan.goal, facts).items and not _stops_second(plan, facts):
-            return before
         for line in plan.lines:
             typed.screen.show_message(line)
         async with running_job(site, site.new_job(JobKind.DISKS, plan.groups[0].node), facts) as running:

@@ -45,6 +45,8 @@ whole_disks() { # of each: DEVICE BYTES SECTOR
 # On a node of a GFS2, LVM would ask lvmlockd, which may not run yet. No other node sees these disks, and DRBD may be frozen.
 local_lvm() { "$@" --config 'global{use_lvmlockd=0} devices{filter=["r|^/dev/drbd|"]}'; } # COMMAND...
 
+list_versions() { ! have lvs || lvs --nolocking --noheadings -o lv_name 2>/dev/null | grep _version_2 || :; }
+
 list_groups() { ! have vgs || vgs --noheadings -o vg_name; }
 
 report_of_lvm() { LC_ALL=C local_lvm "$@" --reportformat json --nosuffix --units k 2>/dev/null; } # COMMAND...

@@ -11,7 +11,7 @@ from orchestrator.subjects.domain.section import OTHER_IDS
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused
 from states.model.problem import Problem
-from states.model.remedy import APPLY_CONFIG, Advice
+from states.model.remedy import UP, Advice
 from states.model.state_enums import Layer
 from states.subjects.domain.facts import (
     JOIN,
@@ -59,7 +59,7 @@ async def find_joining_node(nodes: DomainNodes) -> DomainOnNode:
     away = [name for name in nodes.config.storage_nodes if name not in nodes.serving]
     if away or not any(nodes.serving.values()):
         why = f"{away[0]} does not answer" if away else "the pair does not run with this cluster.toml yet"
-        raise RefusedError(Refused(NOT_JOINED.code, what, why, Advice("to bring the whole pair up", APPLY_CONFIG)))
+        raise RefusedError(Refused(NOT_JOINED.code, what, why, Advice("to bring the whole pair up", UP)))
     seen, unread = await nodes.look()
     for one in (*unread, *obstacles_to_join(nodes.wanted, seen)):
         raise RefusedError(Refused(one.code, what, f"{one.where}: {one.what} ({one.evidence})", one.advice))

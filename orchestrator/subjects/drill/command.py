@@ -33,7 +33,7 @@ from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.records import drill_to_json
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.job_records import require_no_job
-from orchestrator.subjects.comparison.run import warn_of_differences
+from orchestrator.subjects.comparison.command import warn_of_differences
 from orchestrator.subjects.drill.job import DrillBrokenOffError, DrillJob
 from orchestrator.subjects.service.run_health_checks import add_health_check_results
 from states.diagnosis.formatting import join_with_and

@@ -9,7 +9,8 @@ import shlex
 from collections.abc import Iterator
 
 from orchestrator.config import Config
-from orchestrator.layers.node_file import NodeFile
+from orchestrator.layers.node_file import NodeFile, TextsOnNode
+from orchestrator.subjects.exports.changes import describe_export_changes, describe_version_changes
 from orchestrator.subjects.exports.section import ONLY_NFS4_LINE, SUBTREE_CHECK, ExportSection, checks_subtree
 from orchestrator.subjects.exports.validate import HOST_NAMES
 from orchestrator.subjects.service.section import mount_unit_name
@@ -18,6 +19,7 @@ from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.read_shell_scripts import read_scripts
+from states.model.change import Change
 
 EXPORTS, SERVER = PLACES["EXPORTS_CONF"], PLACES["NFS_PROGRAM"]
 LEASE_SECONDS, GRACE_SECONDS = 15, 20
@@ -125,11 +127,8 @@ def nfs_files(config: Config, node: str) -> Iterator[NodeFile]:
     if not config.export or node not in config.storage_nodes or config.nfs.node not in ("", node):
         return
     if settings := _server_settings(config):  # first, because exports without it mean a server with NFS 3
-        yield NodeFile(PLACES["NFS_CONF"], NOTICE + settings, ours=True)
-    exports = render_exports(config)
-    yield NodeFile(
-        EXPORTS, exports, is_earlier=lambda found: _with_one_subtree_option(found).strip() == exports.strip()
-    )
+        yield NodeFile(PLACES["NFS_CONF"], NOTICE + settings, ours=True, describe=_describe_versions)
+    yield NodeFile(EXPORTS, render_exports(config), describe=_describe_exports)
     if not config.nfs_address:
         return
     yield NodeFile(SERVER, render_server_script(config), ours=True)
@@ -154,9 +153,12 @@ def _server_settings(config: Config) -> str:
     return versions + f"[general]\ninclude = -{SETTINGS}\n" * bool(config.nfs_address)
 
 
-def _with_one_subtree_option(text: str) -> str:
-    """Return exports that mean the same, with the option that counts in the place of the first one."""
-    return re.sub(r"(?:no_)?subtree_check(,\S*?)?,((?:no_)?subtree_check)", r"\2\1", text)
+def _describe_exports(file: NodeFile, on_node: TextsOnNode) -> Iterator[Change]:
+    return describe_export_changes(on_node(file.path), file.text)
+
+
+def _describe_versions(file: NodeFile, on_node: TextsOnNode) -> Iterator[Change]:
+    return describe_version_changes(on_node(EXPORTS), on_node(file.path), file.text)
 
 
 def _drop_in(unit: str, text: str) -> NodeFile:

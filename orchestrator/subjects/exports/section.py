@@ -48,8 +48,8 @@ def checks_subtree(options: Iterable[str]) -> bool | None:
     return said[-1] if said else None
 
 
-def parse_exports(text: str) -> Iterator[tuple[PurePosixPath, list[str]]]:
-    """Yield the folder and the options of each line with one client, as exportfs and `orchestrate` write them."""
-    for escaped, options in re.findall(r"^(/\S*)\s+\S+\((\S*)\)$", text, re.MULTILINE):
+def parse_exports(text: str) -> Iterator[tuple[PurePosixPath, str, list[str]]]:
+    """Yield the folder, the client and the options of each line with one client, as `orchestrate` writes them."""
+    for escaped, client, options in re.findall(r"^(/\S*)\s+(\S+)\((\S*)\)$", text, re.MULTILINE):
         path = re.sub(rb"\\([0-3][0-7]{2})", lambda code: bytes([int(code[1], 8)]), escaped.encode())
-        yield PurePosixPath(path.decode(errors="replace")), options.split(",")
+        yield PurePosixPath(path.decode(errors="replace")), client, options.split(",")

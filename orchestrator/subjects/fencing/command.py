@@ -20,16 +20,16 @@ from orchestrator.cli.common import (
     wall_clock,
 )
 from orchestrator.config import Config
-from orchestrator.errors import ConfigError, RefusedError
+from orchestrator.errors import ConfigError
 from orchestrator.node.lease import describe_this_run
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
-from orchestrator.run.fencing import acknowledge_node_off, evidence_victim_runs, fence_node, manual_power_off_advice
+from orchestrator.run.fencing import acknowledge_node_off, evidence_victim_runs, fence_node
 from orchestrator.run.history import NodeHistoryError, append_history_on_node
 from orchestrator.run.journal import Journal, JournalError, Record, last_known_identifiers
 from states.history.records import Deed, DeedKind
 from states.model.facts import ClusterFacts, NodeFacts
-from states.model.goal import Refused, RunLedger
+from states.model.goal import RunLedger
 from states.model.remedy import Advice
 from states.model.state_enums import Direction, Node
 from states.planning.next_step_advice import next_step
@@ -45,11 +45,6 @@ def fence(obj: dict[str, Path | None], node: str, yes: bool, as_json: bool) -> i
 
     Use it if NODE does not answer and the other node waits for it. It needs a [node.NAME.fence] in cluster.toml."""
     config = _read_config_for_fencing(obj, node)
-    section = config.node[node].fence
-    if section is not None and section.why_agent_untrusted:
-        raise RefusedError(
-            Refused("unknown-is-not-down", f"fence {node}", section.why_agent_untrusted, manual_power_off_advice(node))
-        )
     facts = anyio.run(connect_and_look_at_nodes, config)
     if not yes:
         runs = evidence_victim_runs(facts, node)

@@ -21,18 +21,13 @@ def render_fence_files(config: Config) -> list[NodeFile]:
         for label, device in node.fence.configured_devices.items() if node.fence is not None else ():
             file = f"{name}+{label}" if label else name
             options = "".join(f"{key}={quote_fence_agent_option(value)}\n" for key, value in device.options.items())
-            as_written = "".join(f"{key}={value}\n" for key, value in device.options.items())
-            found.append(NodeFile(f"{FENCE_FOLDER}{file}", options, "0600", secret=True, earlier=(as_written,)))
+            found.append(NodeFile(f"{FENCE_FOLDER}{file}", options, "0600", secret=True))
             if node.fence is not None and node.fence.is_automatic:
                 devices.append(f"{name} {device.level} {device.agent} {file} {device.timeout:g}\n")
     addresses = (" ".join((name, *addresses_unique_to_node(config, name))) + "\n" for name in config.node_names)
     return [
         NodeFile(FENCE_PATH, fence_script(config), "0755", ours=True),
-        NodeFile(
-            f"{FENCE_FOLDER}nodes",
-            _render_fence_node_list(config),
-            earlier=(_render_fence_node_list(config, trusting=True),),
-        ),
+        NodeFile(f"{FENCE_FOLDER}nodes", _render_fence_node_list(config)),
         NodeFile(f"{FENCE_FOLDER}+devices", "".join(devices), ours=True),
         NodeFile(f"{FENCE_FOLDER}+addresses", "".join(addresses), ours=True),
         *found,
@@ -44,9 +39,8 @@ def fence_script(config: Config) -> str:
     return DRIVERS[config.arbiter].handler(config)
 
 
-def _render_fence_node_list(config: Config, *, trusting: bool = False) -> str:
-    """The list of nodes, in the form that the scripts of earlier releases read, too: one of them may be running.
-    `trusting`: with every agent, as these releases wrote it."""
+def _render_fence_node_list(config: Config) -> str:
+    """The list of nodes, in the form that the scripts of earlier releases read, too: one of them may be running."""
     table = []
     for number, (name, node) in enumerate(config.node.items(), 1):
         fence, votes = node.fence, "" if node.storage else " votes"
@@ -54,9 +48,8 @@ def _render_fence_node_list(config: Config, *, trusting: bool = False) -> str:
             table += [f"{number} {name} manual - off 20 0{votes}\n"] if votes else []
             continue
         delay = config.corosync.fence_delay if name == config.storage_nodes[0] else 0.0
-        method = fence.method if trusting or fence.is_automatic else "manual"
         table.append(
-            f"{number} {name} {method} {fence.agent or '-'} {fence.action} {fence.timeout or 20:g} {delay:g}{votes}\n"
+            f"{number} {name} {fence.method} {fence.agent or '-'} {fence.action} {fence.timeout or 20:g} {delay:g}{votes}\n"
         )
     return "".join(table)
 

@@ -95,19 +95,9 @@ class FenceSection:
         return dict(sorted({**own, **self.device}.items(), key=lambda item: item[1].level))
 
     @property
-    def why_agent_untrusted(self) -> str:
-        """Why the agent's success would not prove that the node is off; "" if it does."""
-        if self.method != "agent":
-            return ""
-        if self.agent in AGENTS_WITHOUT_POWER_OFF:
-            return cuts_no_power_message(self.agent)
-        return CYCLE if self.action == "reboot" and uses_cycle_method(self.options) else ""
-
-    @property
     def is_automatic(self) -> bool:
-        """Whether agents switch the node off. An agent that is not trusted is never called, so a person has to do its
-        work."""
-        return self.method == "agent" and not self.why_agent_untrusted
+        """Whether agents switch the node off."""
+        return self.method == "agent"
 
     @property
     def usable_devices(self) -> dict[str, FenceDeviceSection]:

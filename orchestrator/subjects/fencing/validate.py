@@ -28,6 +28,7 @@ def mistakes(config: Config) -> Iterator[str]:
     """Yield each as `key: what was expected`."""
     for name, node in config.node.items():
         yield from fence_problems(name, node.fence, uses_cman=config.cluster.uses_cman)
+        yield from unsafe_agent_problems(name, node.fence)
         options = node.fence.options if node.fence is not None and config.cluster.uses_cman else {}
         for key in (key for key, value in options.items() if value != value.rstrip()):
             yield (
@@ -41,12 +42,7 @@ def conflicts(config: Config) -> Iterable[str]:
     return DRIVERS[config.arbiter].problems(config)
 
 
-def tolerated_mistakes(config: Config) -> list[str]:
-    """Return the fence agents and options that `check` refuses, each as `key: what is wrong. What to do`."""
-    return [text for name, node in config.node.items() for text in unsafe_agent_problems(name, node.fence)]
-
-
-def summary(config: Config) -> str:
+def describe_fencing(config: Config) -> str:
     """The line about fencing in what `check` says of cluster.toml."""
     return f"fencing: {DRIVERS[config.arbiter].summary(config)}"
 
@@ -103,8 +99,7 @@ def _device_problems(node: str, name: str, device: FenceDeviceSection, *, needs_
 
 
 def unsafe_agent_problems(node: str, fence: FenceSection | None) -> Iterator[str]:
-    """Yield the agents and options that are refused, in the form of `fence_problems`. Earlier releases accepted them. A
-    file with a single agent for the node is still read, because its owner needs `status` and `up`."""
+    """Yield the agents and options that are refused, in the form of `fence_problems`."""
     for name, device in fence.configured_devices.items() if fence is not None and fence.method == "agent" else ():
         at = _device_key_path(node, name)
         if device.agent in AGENTS_WITHOUT_POWER_OFF:

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 from orchestrator.config import Config
 from orchestrator.config.mount_options import mount_options
-from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
-from orchestrator.remote_command import CommandEffect
+from orchestrator.node_call import ask_each, call_node, output_of
+from orchestrator.probes.kept_part import KeptPart, PartWork
+from orchestrator.probes.probe import Answer, Question
 from orchestrator.subjects.flusher import files
 from orchestrator.subjects.flusher.files import UNIT, flusher_settings
 from orchestrator.subjects.flusher.on_node.settings import NOT_REPORTED, NOT_SLOWED, STAYS_SYNC
 from orchestrator.subjects.flusher.samba_lines import has_flusher, takes_modules
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.text.sanitize import printable
-from orchestrator.transport import Outcome, Transport
-from states.model.facts import ClusterFacts
+from states.machines.kept_part import Difference, PartState
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_decision, advise_repair
 
@@ -26,7 +26,7 @@ MOUNTED_SYNC = ProblemKind("mounted-sync", Severity.NOTICE)
 CANNOT_RUN, MISSING, OLDER, STOPPED = "cannot-run", "missing", "older", "stopped"
 """The first words of calls.sh."""
 UNSLOWED = "wrong passwords are not slowed"
-NEEDS_INSTALLING = frozenset((MISSING, OLDER, STOPPED))
+STATES = {MISSING: PartState.MISSING, OLDER: PartState.DIFFERENT, STOPPED: PartState.STOPPED}
 
 
 def flusher_problems(config: Config, node: str, lines: Sequence[str]) -> Iterator[Problem]:
@@ -75,42 +75,52 @@ def _harm(config: Config, node: str, *, is_recorded: bool = False) -> str:
     return ", and ".join(text for text, holds in harms.items() if holds)
 
 
-LIMIT_SECONDS = 180.0
 SCRIPT = f"unit={files.UNIT}.service unit_path={files.UNIT_PATH} folder={files.FOLDER}\n"
 SCRIPT += read_scripts("node/own_unit.sh", "subjects/shares/mount_option.sh", "subjects/flusher/calls.sh")
 
 
-async def look_at_flusher(config: Config, transport: Transport, node: str) -> list[str] | None:
-    """Return the lines of `look_flusher`; None if the node has not answered."""
-    call = ("look_flusher", files.flusher_unit(config, node))
-    said = output_of(await call_node(transport, node, SCRIPT, call, effect=CommandEffect.READ))
-    return None if said is None else said.splitlines()
+def _mounts(config: Config) -> list[str]:
+    return [one for one in config.mounts.values() if one]
 
 
-async def install_flushers(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Install the flusher on each reachable storage node, or remove it if no share reports to it. Returns the problems.
-    Changes nothing on a node that is as cluster.toml says already."""
-    mounts = [one for one in config.mounts.values() if one]
-    stop = ["after_stopping"]
+async def look_at_flushers(question: Question) -> Answer:
+    """Without a share that reports to it, a flusher is unwanted."""
+    config, is_wanted = question.config, has_flusher(question.config)
+
+    async def ask(node: str) -> str | None:
+        call = ("look_flusher", files.flusher_unit(config, node)) if is_wanted else _if_ours(config, "printf", "there")
+        return output_of(await call_node(question.remote.transport, node, SCRIPT, call))
+
+    answers = await ask_each(question.running if _mounts(config) else (), ask)
+    silent = frozenset(node for node, said in answers.items() if said is None)
+    lines = {node: said.splitlines() for node, said in answers.items() if said}
+    if not is_wanted:
+        return Answer(
+            differences=(Difference.of(one, PartState.UNWANTED, f"{one} loses the flusher.") for one in lines)
+        )
+    words = "{} gets this release's flusher, which makes Samba wait until a change is on the disks.".format
+    states = {node: [STATES[one] for one in said if one in STATES] for node, said in lines.items()}
+    return Answer(
+        (one for node, said in lines.items() for one in flusher_problems(config, node, said)),
+        silent,
+        differences=(Difference.of(node, found[0], words(node)) for node, found in states.items() if found),
+    )
+
+
+def _if_ours(config: Config, *call: str) -> tuple[str, ...]:
+    return "if_flusher_has", "\n".join(_mounts(config)), *call
+
+
+async def _apply(work: PartWork) -> None:
+    config, stop = work.config, ["after_stopping"]
     for name, one in config.filesystem.items():
         if "sync" not in mount_options(config, name).split(","):
             stop += ("with_mount_option", one.mount, "async")
+    if work.difference.state is PartState.UNWANTED:
+        await work.call(SCRIPT, _if_ours(config, *stop, "remove_own_unit"))
+    else:
+        words = (word for pair in files.flusher_files(config, work.node).items() for word in pair)
+        await work.call(SCRIPT, (*stop, "install_flusher", files.flusher_unit(config, work.node), *words))
 
-    async def change(node: str, *call: str) -> Outcome:
-        return await call_node(transport, node, SCRIPT, call, effect=CommandEffect.IDEMPOTENT, limit=LIMIT_SECONDS)
 
-    async def install(node: str) -> Iterable[Problem]:
-        if not has_flusher(config):
-            outcome = await change(node, "if_flusher_has", "\n".join(mounts), *stop, "remove_own_unit")
-        elif (lines := await look_at_flusher(config, transport, node)) is None or NEEDS_INSTALLING.intersection(lines):
-            words = (word for pair in files.flusher_files(config, node).items() for word in pair)
-            outcome = await change(node, *stop, "install_flusher", files.flusher_unit(config, node), *words)
-        else:
-            return flusher_problems(config, node, lines)
-        said = output_of(outcome)
-        return flusher_problems(
-            config, node, [f"{STOPPED} {complaint_of(outcome)}"] if said is None else said.splitlines()
-        )
-
-    nodes = (name for name in config.storage_nodes if mounts and facts.node(name).reachable)
-    return [one for found in (await ask_each(nodes, install)).values() for one in found]
+FLUSHER = KeptPart("flusher", look_at_flushers, _apply)

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from functools import partial
-
-from orchestrator.node_call import ask_each
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
-from orchestrator.subjects.flusher.install import FLUSHER_FAILED, flusher_problems, look_at_flusher
+from orchestrator.subjects.flusher.install import FLUSHER_FAILED, look_at_flushers
 from orchestrator.subjects.flusher.samba_lines import has_flusher
 from states.model.state_enums import Layer
 
@@ -17,9 +14,7 @@ async def _ask_flushers(question: Question) -> Answer:
     is_served = any(one.kind == "mount" and one.state is Layer.UP for node in nodes for one in node.layers)
     if not has_flusher(config) or not is_served:
         return Answer()
-    answers = await ask_each(question.running, partial(look_at_flusher, config, question.remote.transport))
-    problems = (one for node, lines in answers.items() for one in flusher_problems(config, node, lines or ()))
-    return Answer(problems, frozenset(node for node, lines in answers.items() if lines is None))
+    return await look_at_flushers(question)
 
 
 RULE = AlarmRule(

@@ -4,21 +4,24 @@ from __future__ import annotations
 
 import hashlib
 import shlex
+from collections.abc import Iterator
 
 from orchestrator.config import Config
 from orchestrator.node_call import ask_each, call_node, output_of
-from orchestrator.remote_command import CommandEffect
+from orchestrator.probes.kept_part import KeptPart, PartWork
+from orchestrator.probes.probe import Answer, Question
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.transport import Transport
-from states.model.facts import ClusterFacts
+from states.health.next_kernel import HARM, RULE, advise_other_kernel, leaks, linux_series
+from states.machines.kept_part import Difference, PartState
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import UP, advise_repair
+from states.model.remedy import UP, Advice
+from states.model.state_enums import Layer
 
 CACHE_LIMIT_NOT_APPLIED = ProblemKind("cache-limit-not-applied", Severity.NOTICE)
+KERNEL_LEAKS = ProblemKind(RULE, Severity.NOTICE)
 UNIT, PROGRAM_PATH = f"{PLACES['CACHE_UNIT']}.service", PLACES["CACHE_PROGRAM"]
-LIMIT_SECONDS = 90.0
 FIRST_SLOW_LINUX = (6, 10)
 SCRIPT = f"unit={UNIT} unit_path=/etc/systemd/system/{UNIT} PROGRAM_PATH={PROGRAM_PATH}\n"
 SCRIPT += read_scripts("subjects/gfs2/cache_limit_calls.sh")
@@ -56,21 +59,53 @@ def program_text(config: Config, node: str) -> str:
     return f"{settings} mounts={mounts}\n{read_scripts('subjects/gfs2/cache_limit.sh')}\nwatch_locks\n"
 
 
-async def install_cache_limit(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Install the unit on each reachable storage node, and return a problem for each node on which that
-    fails. A node that is already as cluster.toml says is not changed."""
-    if not config.has_gfs2:
-        return []
+def _unit_text(config: Config, node: str) -> str:
+    return UNIT_TEXT.format(checksum=hashlib.sha256(program_text(config, node).encode()).hexdigest()[:16])
 
-    async def install(node: str) -> Problem | None:
-        program = program_text(config, node)
-        unit = UNIT_TEXT.format(checksum=hashlib.sha256(program.encode()).hexdigest()[:16])
-        call = ("install_cache_limit", unit, program)
-        outcome = await call_node(transport, node, SCRIPT, call, effect=CommandEffect.IDEMPOTENT, limit=LIMIT_SECONDS)
-        if output_of(outcome) is not None:
-            return None
-        advice = advise_repair(node, f"on {node}, see `systemctl status {UNIT}`", UP)
-        return Problem(CACHE_LIMIT_NOT_APPLIED, node, f"`cached_files` is not in force on {node}", str(outcome), advice)
 
-    answers = await ask_each((name for name in config.storage_nodes if facts.node(name).reachable), install)
-    return [one for one in answers.values() if one is not None]
+async def look_at_cache_limits(question: Question) -> Answer:
+    """Also finds the nodes that mount GFS2 with a kernel that never frees what it caches."""
+    config, transport = question.config, question.remote.transport
+
+    async def ask(node: str) -> str | None:
+        return output_of(await call_node(transport, node, SCRIPT, ("look_cache_limit", _unit_text(config, node))))
+
+    answers = await ask_each(question.storing if config.has_gfs2 else (), ask)
+    problems, differences = list[Problem](), list[Difference]()
+    for node, said in answers.items():
+        release, _, fault = (said or "").strip().partition("\n")
+        is_needed = bool(fault and most_cached_files(config)) and linux_series(release) >= FIRST_SLOW_LINUX
+        if fault == "older" or is_needed:
+            state = PartState.DIFFERENT if fault == "older" else PartState.STOPPED
+            words = f"{node} limits the files that GFS2 caches, to keep take-overs short."
+            differences.append(Difference.of(node, state, words))
+        if said and any(question.facts.node(node).layer(f"mount {one}").state is Layer.UP for one in config.filesystem):
+            problems += _problems_of_node(config, node, release, lacks_limit=is_needed)
+    return Answer(problems, unheard=frozenset(node for node in answers if not answers[node]), differences=differences)
+
+
+def _problems_of_node(config: Config, node: str, release: str, *, lacks_limit: bool) -> Iterator[Problem]:
+    if lacks_limit:
+        yield Problem(
+            CACHE_LIMIT_NOT_APPLIED,
+            node,
+            "a take-over can last many minutes after clients have used many files",
+            f"{UNIT} does not run on Linux {release}, or has older settings",
+            Advice("to start it", UP),
+        )
+    if leaks(release) and config.refuses_leaking_kernels:
+        yield Problem(
+            KERNEL_LEAKS,
+            node,
+            f"this kernel {HARM}",
+            f"{node} runs Linux {release}, and the fault is known in that series",
+            advise_other_kernel(f"give {node} another kernel"),
+        )
+
+
+async def _apply(work: PartWork) -> None:
+    config, node = work.config, work.node
+    await work.call(SCRIPT, ("install_cache_limit", _unit_text(config, node), program_text(config, node)))
+
+
+CACHE_LIMIT = KeptPart("limit of GFS2's cache", look_at_cache_limits, _apply)

@@ -20,23 +20,20 @@ WHY_HIDDEN = """\
 WHY_NO_DEVICES_FILE = "# With a devices file LVM ignores every filter (lvmdevices(8))."
 
 
-def render_lvm_conf(config: Config, node: str, *, devices_file: bool = False) -> str:
-    """Switches LVM's lock daemon on, and hides DRBD's disks from LVM. `devices_file`: leave LVM's devices file in
-    use, as earlier releases did."""
+def render_lvm_conf(config: Config, node: str) -> str:
+    """Switches LVM's lock daemon on, and hides DRBD's disks from LVM."""
     hidden = ", ".join(lvm_reject_pattern(disk) for disk in config.backing_disks_on_node(node))
-    unlisted = () if devices_file else (WHY_NO_DEVICES_FILE, NO_DEVICES_FILE)
     return join_nonempty_lines(
         f"# {GENERATED_FILE_NOTICE}",
         brace_block("global", "use_lvmlockd = 1"),
-        brace_block("devices", WHY_HIDDEN, f"global_filter = [ {hidden} ]", *unlisted),
+        brace_block("devices", WHY_HIDDEN, f"global_filter = [ {hidden} ]", WHY_NO_DEVICES_FILE, NO_DEVICES_FILE),
     )
 
 
 def lvm_files(config: Config, node: str) -> Iterator[NodeFile]:
     """The files of one node."""
     if node in config.storage_nodes:
-        earlier = render_lvm_conf(config, node, devices_file=True)
-        yield NodeFile(LVM_CONF, render_lvm_conf(config, node), earlier=(earlier,))
+        yield NodeFile(LVM_CONF, render_lvm_conf(config, node))
 
 
 def gfs2_programs(config: Config, node: str) -> tuple[str, ...]:

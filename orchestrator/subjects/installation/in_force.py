@@ -30,7 +30,7 @@ from orchestrator.text.redact import HIDDEN
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.transport import CommandExited, Transport
 from states.model.goal import Refused
-from states.model.remedy import APPLY_CONFIG, UP, Advice, ManualTask, ManualTaskKind
+from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
 
 REPLACE_FLAG = "--replace-config"
 SECOND_NODE_SECONDS = 5.0
@@ -125,6 +125,11 @@ async def record_author(config: Config, transport: Transport, node: str, before:
     return "" if isinstance(outcome, CommandExited) and not outcome.code else str(outcome)
 
 
+def refuse_replacing(config: Config, found: FileInForce) -> Refused | None:
+    """Refuse to undo an upgrade, or what somebody else has applied."""
+    return refuse_downgrade(found) or refuse_undoing(config, found)
+
+
 def refuse_undoing(config: Config, found: FileInForce) -> Refused | None:
     """Refuse to apply `config` if another author has applied the file in force, and the two files differ in meaning."""
     last = found.applied
@@ -137,7 +142,7 @@ def refuse_undoing(config: Config, found: FileInForce) -> Refused | None:
         "other-cluster-toml",
         f"apply {config.path}",
         f"the pair has another cluster.toml, which {last.by} applied on {when:%Y-%m-%d at %H:%M}",
-        Advice("to replace it", (*APPLY_CONFIG, REPLACE_FLAG), first=ManualTask(ManualTaskKind.DECIDE, keep)),
+        Advice("to replace it", (*UP, REPLACE_FLAG), first=ManualTask(ManualTaskKind.DECIDE, keep)),
     )
 
 
@@ -163,12 +168,13 @@ def _numbers_of(release: str) -> tuple[int, ...]:
 def describe_difference(config: Config, found: FileInForce) -> list[str]:
     """Return a line for each key that `config` would remove (-) from the file in force or add (+) to it, without
     secrets."""
-    old, new = (dict(_keys_as_shown(text)) for text in (found.text, settings_files(config)[0].content.decode()))
+    old, new = (dict(keys_as_shown(text)) for text in (found.text, settings_files(config)[0].content.decode()))
     lines = difflib.ndiff(list(old), list(new))
     return [f"{line[0]} {(old | new)[line[2:]]}" for line in lines if line[0] in "+-"]
 
 
-def _keys_as_shown(text: str) -> Iterator[tuple[str, str]]:
+def keys_as_shown(text: str) -> Iterator[tuple[str, str]]:
+    """Yield each line with a key behind its heading: as it is, and without its secrets."""
     heading = ""
     for line in text.splitlines():
         key, is_key, _ = line.partition(" = ")

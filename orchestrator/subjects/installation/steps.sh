@@ -178,7 +178,7 @@ authorize() { # USER LINES: they replace our lines in its authorized_keys, which
 # -- the supervisor ------------------------------------------------------------------------------------------------------
 
 run_supervisor() { # OWNER DIGEST NODE...: it has to be able to log in to these
-	local settings name login address port root_there said replaced was_installed=no
+	local settings name login address port root_there said packed replaced was_installed=no
 	[ ! -e $ON_NODE/settings ] || was_installed=yes # not after a new program, or if this step was cut off
 	note owner "$1" && rm -f $ON_NODE/settings || return
 	settings=$2
@@ -194,19 +194,24 @@ run_supervisor() { # OWNER DIGEST NODE...: it has to be able to log in to these
 		rm -f $UPLOAD_FILE
 		return 1
 	done <$ON_NODE/peers
-	if [ -e $ON_NODE/versions.json ] && ! tar -tzf $UPLOAD_FILE | grep -q 'versions[.]json$'; then
-		remove_guard_of_versions || { rm -f $UPLOAD_FILE; return 1; }
-	fi
-	rm -rf $ON_NODE/files
+	packed=$(tar -tzf $UPLOAD_FILE)
+	case $packed in *versions.json*) ;; *) remove_guard_of_versions || { rm -f $UPLOAD_FILE; return 1; } ;; esac
+	for name in "$ON_NODE"/files/*; do
+		case $packed in *"files/${name##*/}"*) ;; *) [ ! -e "$name" ] || rm -f "$name" ;; esac
+	done
 	mark_untried
 	unpack_over || return
 	if [ "$was_installed" = yes ] && units_are_as_they_were "$replaced"; then
-		env sync -f $ON_NODE && restart_unit "$SUPERVISOR_UNIT" || return
+		env sync -f $ON_NODE && reload_supervisor "$replaced" || return
 	else
 		{ [ ! -e $ON_NODE/versions.json ] || enable_unit "$VERSIONS_UNIT"; } && enable_unit "$SUPERVISOR_UNIT" || return
 	fi
 	mark_untried # until it ended, the old supervisor could renew the result for its own settings
 	note settings "$settings"
+}
+
+reload_supervisor() { # REPLACED-FILES: it reads cluster.toml again on a signal, and the other files only at its start
+	if [ "$1" = ./cluster.toml ] && unit_runs "$SUPERVISOR_UNIT"; then systemctl reload "$SUPERVISOR_UNIT"; else restart_unit "$SUPERVISOR_UNIT"; fi
 }
 
 units_are_as_they_were() { # REPLACED-FILES: then the pool guard goes on, and systemd need not read its units again

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from orchestrator.config import Config
-from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
+from orchestrator.node_call import ask_each, call_node, output_of
+from orchestrator.probes.kept_part import KeptPart, PartWork
 from orchestrator.probes.probe import Answer, Probe, Question
-from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.preparation.look import read_package_plan, read_preparation_plan
 from orchestrator.text.read_shell_scripts import read_scripts
-from orchestrator.transport import Transport
 from states.diagnosis.formatting import join_with_and
-from states.model.facts import ClusterFacts
+from states.machines.kept_part import Difference, PartState
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import UP, advise_edit
+from states.model.remedy import UP, Advice, advise_edit
 from states.subjects.installation.steps import needs_owners_login
 from states.subjects.preparation.plan import preparation_problems
 
@@ -20,36 +18,31 @@ SUDO_WITHOUT_PASSWORD = ProblemKind("sudo-without-password", Severity.NOTICE)
 SCRIPT = read_scripts("subjects/preparation/sudo_rule.sh")
 
 
-async def find_sudo_rules(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Return a problem if a node has that rule. One that the owner has written by hand does not count."""
-    user = config.ssh.user
-    asked = (node.name for node in facts.nodes if node.reachable and user != "root")
+async def _look_at_sudo_rules(question: Question) -> Answer:
+    """A rule that the owner has written by hand does not count."""
+    config, transport, user = question.config, question.remote.transport, question.config.ssh.user
+    asked = question.reachable if user != "root" else ()
     said = await ask_each(asked, lambda node: call_node(transport, node, SCRIPT, ("has_sudo_rule", user)))
     if not (nodes := [node for node, outcome in said.items() if output_of(outcome) is not None]):
-        return []
+        return Answer()
     what = f"the SSH key of {user} alone makes its holder root on {join_with_and(nodes)}"
-    task = f"unless a program of yours logs in as {user}, write sudo_without_password = false into [prepare]"
     seen = "/etc/sudoers.d/orchestrate lets it use sudo without a password"
-    return [Problem(SUDO_WITHOUT_PASSWORD, "sudo", what, seen, advise_edit(task, UP))]
+    if config.prepare.sudo_without_password is not False:
+        task = f"unless a program of yours logs in as {user}, write sudo_without_password = false into [prepare]"
+        return Answer([Problem(SUDO_WITHOUT_PASSWORD, "sudo", what, seen, advise_edit(task, UP))])
+    problem = Problem(SUDO_WITHOUT_PASSWORD, "sudo", what, seen, Advice("to end that, once all nodes answer", UP))
+    if len(said) < len(config.node_names) or (config.supervise.on_nodes and needs_owners_login(question.facts)):
+        return Answer([problem])
+    words = f"{user} needs a password for sudo on {{}}.".format
+    return Answer([problem], differences=(Difference.of(node, PartState.UNWANTED, words(node)) for node in nodes))
 
 
-async def remove_sudo_rules(config: Config, transport: Transport, facts: ClusterFacts) -> list[str]:
-    """Remove that rule, and return warnings. The transport may not get root any more afterwards."""
-    if config.supervise.on_nodes and needs_owners_login(facts):
-        return [f"{config.ssh.user} keeps sudo without a password until an `up` has reached every node"]
-    call = ("remove_sudo_rule", config.ssh.user)
-    said = await ask_each(
-        config.node_names, lambda node: call_node(transport, node, SCRIPT, call, effect=CommandEffect.IDEMPOTENT)
-    )
-    return [
-        f"{config.ssh.user} may still have sudo without a password on {node}: {complaint_of(outcome)}"
-        for node, outcome in said.items()
-        if output_of(outcome) is None
-    ]
+async def _remove_sudo_rule(work: PartWork) -> None:
+    """The transport may not get root any more afterwards."""
+    await work.call(SCRIPT, ("remove_sudo_rule", work.config.ssh.user))
 
 
-async def _ask_sudo_rules(question: Question) -> Answer:
-    return Answer(await find_sudo_rules(question.config, question.remote.transport, question.facts))
+SUDO_RULE = KeptPart("rule for sudo", _look_at_sudo_rules, _remove_sudo_rule)
 
 
 async def _ask_preparation(question: Question) -> Answer:
@@ -62,5 +55,5 @@ async def _ask_preparation(question: Question) -> Answer:
 
 PROBES = (
     Probe("preparation", _ask_preparation),
-    Probe("sudo", _ask_sudo_rules, slow=True),
+    Probe("sudo", SUDO_RULE.look, slow=True),
 )

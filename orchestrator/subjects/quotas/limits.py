@@ -19,7 +19,7 @@ from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Layer
-from states.subjects.quotas.problems import MountQuotas, QuotaUse
+from states.subjects.quotas.problems import DueLimit, MountQuotas, QuotaUse
 
 CALLS = "orchestrator.subjects.quotas.on_node.calls"
 
@@ -60,7 +60,7 @@ async def ask_quotas(
         "accounts": RECORD_PATHS["ACCOUNTS_FILE"],
         "has_strangers": bool(config.domain.realm) or not config.server_name,
     }
-    effect = CommandEffect.READ if call == "read" else CommandEffect.IDEMPOTENT
+    effect = CommandEffect.READ if call in ("read", "compare") else CommandEffect.IDEMPOTENT
     argv = node_program_argv(CALLS, call, json.dumps(request))
     said = await follow_on_node(transport, node, f"{call} the quotas of {mount}", argv, effect, show)
     return _parse(mount, shares, said)
@@ -72,7 +72,7 @@ def _bytes(size: str) -> int:
 
 def _parse(mount: str, shares: dict[str, str], said: dict[str, Any]) -> MountQuotas:
     if not said["is_enforced"]:
-        return MountQuotas(mount, said["kind"], is_enforced=False)
+        return MountQuotas(mount, said["kind"], is_enforced=False, has_stale_record=said.get("is_stale", False))
     folders = said["folders"]
     uses = [QuotaUse("share", name, *folders[path]) for path, name in shares.items() if path in folders]
     uses += [QuotaUse("user", name, *one) for name, one in sorted(said["users"].items())]
@@ -80,8 +80,13 @@ def _parse(mount: str, shares: dict[str, str], said: dict[str, Any]) -> MountQuo
         mount,
         said["kind"],
         is_counted=said["is_counted"] and shares.keys() <= folders.keys(),
-        has_begun=not said["was_complete"],
         uses=tuple(uses),
         unknown_users=tuple(said["unknown_users"]),
         owners={uid: f"share {shares.get(path, path)}" for uid, path in said["owners"].items()},
+        due_limits=tuple(
+            DueLimit(kind, shares.get(name, name) if kind == "share" else name, *sizes)
+            for kind, name, *sizes in said.get("due", ())
+        ),
+        needs_count=said.get("needs_count", False),
+        has_stale_record=said.get("is_stale", False),
     )

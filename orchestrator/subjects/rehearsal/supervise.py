@@ -307,7 +307,7 @@ class Rehearser:
             self.log.warning("rehearsal_not_written", seen=str(error))
 
 
-async def run_on_node(
+async def rehearse_forever(
     config: Config, transport: Transport, host: str, latest: Callable[[], ClusterSnapshot | None], log: Any
 ) -> None:
     """Rehearse for as long as this node's supervisor runs, whether it leads or stands by."""

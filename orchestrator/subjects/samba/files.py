@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Iterator
-from functools import partial
 
 from orchestrator.config import Config
 from orchestrator.config.stack_sections import SambaSection
-from orchestrator.layers.node_file import NodeFile
+from orchestrator.layers.node_file import NodeFile, TextsOnNode
 from orchestrator.subjects.ctdb.files import durable_handle_lines
 from orchestrator.subjects.domain.settings import domain_global_lines
-from orchestrator.subjects.flusher.on_node.reports import MARK, UNFLUSHED
 from orchestrator.subjects.flusher.samba_lines import flusher_global_lines, takes_modules
+from orchestrator.subjects.samba.changes import describe_samba_changes
 from orchestrator.subjects.samba.share_lines import PRIVATE_FOLDER_SCRIPT, guest_lines, share_lines
-from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.users.settings import identity_global_lines, restricting_section
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE, ini_section, join_nonempty_lines
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
+from states.model.change import Change
 
 # Keeps samba-dcerpcd running beside a clustered smbd. It passes name lookups and password changes to its workers.
 #
@@ -48,41 +46,6 @@ def rpc_daemon_files(config: Config) -> Iterator[NodeFile]:
         and config.samba.smb_conf == SambaSection().smb_conf
     ):
         yield NodeFile(PLACES["SMBD_DROP_IN"], DROP_IN, ours=True)
-
-
-# Tells whether a node's shares differ from cluster.toml only by safeguards that they lack. `up` adds those unasked.
-
-
-MODULES = ("fileid", "full_audit", "recycle", "syncops")
-SAFEGUARD = re.compile(
-    rf"full_audit:(prefix = {MARK}\|.*|success = .*|failure = none|syslog = no)"
-    r"|strict sync = yes|sync always = yes|syncops:onmeta = no|smb encrypt = desired"
-    rf"|veto files = /{re.escape('/'.join(HIDDEN_FOLDERS))}/"
-    r"|recycle:\w+ = .*"
-    r"|socket options = .*TCP_USER_TIMEOUT=\d+"
-    r"|include = \S+/(audit|flusher|ransomware)/\S+"
-    rf"|include = {re.escape(PLACES['CLOSED_CONF'])}"
-)
-OUR_OPERATIONS = "full_audit:success = create_file renameat unlinkat"
-
-
-def lacks_only_safeguards(wanted: str, found: str) -> bool:
-    """Both are texts of the file with the shares."""
-    wants, has = set(_settings(wanted)), set(_settings(found))
-    is_kept = all(line.startswith(OUR_OPERATIONS) and f"{MARK}|" in wanted for _, line in has - wants)
-    return is_kept and all(SAFEGUARD.fullmatch(line) for _, line in wants - has)
-
-
-def _settings(text: str) -> Iterator[tuple[str, str]]:
-    """Yield each line with its section. A list of modules lacks ours, because their options stand for them."""
-    section = ""
-    for line in filter(None, map(str.strip, text.split("\n"))):
-        section = line if line.startswith("[") else section
-        key, _, value = line.partition(" = ")
-        if key == "vfs objects":
-            yield section, f"{key} = {' '.join(one for one in value.replace(',', ' ').split() if one not in MODULES)}"
-        else:
-            yield section, line.replace(UNFLUSHED, "")
 
 
 SAMBA_ORIGIN = "# written by orchestrate from cluster.toml; included by smb.conf, which is yours"
@@ -148,8 +111,7 @@ def samba_files(config: Config, node: str) -> Iterator[NodeFile]:
     """The files of one node."""
     clustering = _clustering_on_node(config, node)
     if clustering != "none":
-        text = render_samba_conf(config)
-        yield NodeFile(PLACES["SHARES_CONF"], text, is_earlier=partial(lacks_only_safeguards, text))
+        yield NodeFile(PLACES["SHARES_CONF"], render_samba_conf(config), describe=_describe_changes)
         yield from rpc_daemon_files(config)
         if any(share.private for share in config.share.values()):
             script = read_scripts("subjects/samba/private_folder.sh")
@@ -164,3 +126,7 @@ def samba_programs(config: Config, node: str) -> tuple[str, ...]:
 
 def _clustering_on_node(config: Config, node: str) -> str:
     return config.samba.kind if config.share and node in config.storage_nodes else "none"
+
+
+def _describe_changes(file: NodeFile, on_node: TextsOnNode) -> Iterator[Change]:
+    return describe_samba_changes(on_node(file.path), file.text)

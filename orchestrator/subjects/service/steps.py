@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from orchestrator.config.mount_options import mount_options
 from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerStep
+from orchestrator.layers.node_file import record_path
 from orchestrator.subjects.connections.steps import with_tickles
 from states.model.distributions import full_systemd_unit_name
 from states.model.step_kinds import Action
@@ -17,7 +18,7 @@ NONE = "-"
 def service_probe_argvs(expected: ExpectedStack) -> Iterator[Call]:
     """The calls that look at all services of a node."""
     yield ("look_serving",)
-    yield "look_files", *(file.path for file in expected.files)
+    yield "look_files", *(file.path for file in expected.files), record_path("files")
     for one in expected.moving:
         places = (word or NONE for word in (one.mount, one.address, one.interface))
         yield "look_service", one.name, str(one.minor), one.disk, *places, *one.units

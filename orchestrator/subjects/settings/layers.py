@@ -8,13 +8,14 @@ from attrs import evolve
 
 from orchestrator.config import Config
 from orchestrator.layers.layer_driver_types import Call, ExpectedStack, LayerDriver, LayerStep, Profile, Subject
-from orchestrator.layers.node_file import NodeFile, files_as_shell_arguments
-from orchestrator.layers.state_reader_helpers import DOWN, UP, StateAndDetail, fact_reader
-from orchestrator.subjects.setup.parse import config_files_state
+from orchestrator.layers.node_file import NodeFile, files_as_shell_arguments, record_of_files, record_path
+from orchestrator.layers.state_reader_helpers import DOWN, UP
+from orchestrator.subjects.setup.parse import read_config_files, written_files
 from orchestrator.subjects.shares.layers import tidy_stock_prefix
 from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
+from states.model.facts import LayerFact
 from states.model.profiles import FILE_SERVER_ROWS, SETTINGS_LAYER
 
 
@@ -27,21 +28,25 @@ def file_servers(modern: Profile) -> Profile:
 def file_server_of_service(servers: Profile) -> Subject:
     """What these subjects are beside a service: their files, their programs, and their rows of FILE_SERVER_ROWS."""
 
-    def read(sections: OutputSections, expected: ExpectedStack) -> StateAndDetail:
-        state, detail = config_files_state(
-            sections, evolve(expected, files=servers.files(expected.config, expected.node))
-        )
-        lacks = sections.get("samba-lacks")
-        return (DOWN, f"missing: {', '.join(lacks.splitlines())}") if state is UP and lacks else (state, detail)
+    def read(name: str, sections: OutputSections, expected: ExpectedStack) -> LayerFact:
+        fact = read_config_files(name, sections, evolve(expected, files=servers.files(expected.config, expected.node)))
+        lacks = (sections.get("samba-lacks") or "").splitlines()
+        return LayerFact(name, DOWN, f"missing: {', '.join(lacks)}") if fact.state is UP and lacks else fact
 
     def write(to: LayerStep) -> Call:
-        return write_settings_argv(to.config, servers.files(to.config, to.step.node))
+        files = servers.files(to.config, to.step.node)
+        record = record_of_files(SETTINGS_LAYER.name, written_files(to.config, files))
+        return write_settings_argv(to.config, (*files, record))
 
     def look_calls(expected: ExpectedStack) -> Iterator[Call]:
         config = expected.config
         if SETTINGS_LAYER.name not in expected.layers:
             return
-        yield "look_files", *(file.path for file in servers.files(config, expected.node))
+        yield (
+            "look_files",
+            *(file.path for file in servers.files(config, expected.node)),
+            record_path(SETTINGS_LAYER.name),
+        )
         yield "look_stack", " ".join(expected.programs), " ".join(expected.services)
         if config.samba_service:
             yield "look_samba_settings", config.samba.smb_conf, SHARES_GROUP, str(SHARES_GID)
@@ -52,7 +57,7 @@ def file_server_of_service(servers: Profile) -> Subject:
             yield from one.boot_links(expected)
 
     settings = LayerDriver(
-        fact_reader(read),
+        read,
         write,
         scripts=("subjects/shares/group.sh", "subjects/shares/smb_conf.sh", "subjects/settings/act.sh"),
     )

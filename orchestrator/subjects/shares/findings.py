@@ -1,4 +1,4 @@
-"""What `check` and the end of `up` do about the shares, beside the layers. None of it can keep a node from serving."""
+"""What `check` says about the shares, beside the layers."""
 
 from __future__ import annotations
 
@@ -7,19 +7,16 @@ from collections.abc import Iterator
 from orchestrator.config import Config
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import call_node, output_of
-from orchestrator.subjects.discovery.files import announcer_findings, install_announcers
-from orchestrator.subjects.flusher.install import install_flushers, unslowed_guess_findings
+from orchestrator.subjects.flusher.install import unslowed_guess_findings
 from orchestrator.subjects.shares.section import NEW_PAIR_SAMBA_KEYS
-from orchestrator.subjects.shares.strangers import close_to_strangers
 from orchestrator.subjects.shares.time_machine import time_machine_findings
-from orchestrator.subjects.shares.top_folders import tend_top_folders
+from orchestrator.subjects.shares.top_folders import node_with_folders
 from orchestrator.subjects.shares.unknown_names import unknown_name_findings
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import APPLY_CONFIG, Advice, advise_decision, advise_edit, orchestrate_command
-from states.model.state_enums import Layer
+from states.model.remedy import UP, Advice, advise_decision, advise_edit, orchestrate_command
 
 SMALL_ATTRIBUTES = ProblemKind("small-attributes", Severity.NOTICE)
 SCRIPT = read_scripts("subjects/service/ext4_features.sh")
@@ -61,7 +58,7 @@ def newer_default_findings(config: Config) -> Iterator[Problem]:
             "samba",
             "cluster.toml lacks settings that a new pair has",
             "; ".join(WITHOUT[key] for key in lacking),
-            advise_edit(f"read `orchestrate explain samba`, and write into [samba]: {lines}", APPLY_CONFIG),
+            advise_edit(f"read `orchestrate explain samba`, and write into [samba]: {lines}", UP),
         )
     if (
         guests
@@ -81,31 +78,9 @@ async def set_up_findings(remote: NodeScriptRunner, facts: ClusterFacts) -> list
     """Return the findings about the shares, for `check`. Their folders and names are not checked if no node serves the
     shares, because there are graver findings then."""
     config, transport = remote.config, remote.transport
-    found = [*newer_default_findings(config), *await announcer_findings(config, transport, facts)]
-    found += unslowed_guess_findings(config)
-    found += await close_to_strangers(config, transport, facts, mends=False)
-    if node := _node_with_folders(facts):
+    found = [*newer_default_findings(config), *unslowed_guess_findings(config)]
+    if node := node_with_folders(facts):
         found += await unknown_name_findings(config, transport, node)
-        found += await tend_top_folders(config, transport, node, mends=False)
         found += await small_attribute_findings(config, transport, node)
         found += await time_machine_findings(config, transport, facts, node)
     return found
-
-
-async def finish_shares(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Mend the top folders of the shares, close Samba to strangers, and install the flushers and the announcers, at the
-    end of `up`. Returns the problems to show to the user."""
-    node = _node_with_folders(facts)
-    tops = await tend_top_folders(config, transport, node, mends=True) if node else []
-    left_open = await close_to_strangers(config, transport, facts, mends=True)
-    flushers = await install_flushers(config, transport, facts)
-    return [*tops, *left_open, *flushers, *await install_announcers(config, transport, facts)]
-
-
-def _node_with_folders(facts: ClusterFacts) -> str:
-    """Return a node that has the shares' folders, and on which no access to them would block; "" if there is none."""
-    for node in facts.nodes:
-        is_frozen = node.fencing or any(side.suspended for _, side in node.sides)
-        if not is_frozen and any((one.kind, one.state) == ("shares", Layer.UP) for one in node.layers):
-            return node.name
-    return ""

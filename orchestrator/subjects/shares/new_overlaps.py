@@ -16,7 +16,7 @@ from orchestrator.subjects.shares.section import EVERY_USER, ShareSection
 from orchestrator.text.config_syntax_helpers import parse_ini_sections
 from orchestrator.transport import Transport
 from states.model.goal import Refused
-from states.model.remedy import APPLY_CONFIG, advise_edit
+from states.model.remedy import UP, advise_edit
 
 READ = 'read_files() { for file; do [ ! -e "$file" ] || cat "$file" || return; done; }'
 LIMIT_SECONDS = 10.0
@@ -35,7 +35,7 @@ async def refuse_new_overlap(config: Config, transport: Transport) -> Refused | 
 
     texts = [text for text in (await ask_each(config.storage_nodes, ask)).values() if text is not None]
     for one in new_overlaps(config, texts) if texts else ():
-        advice = advise_edit(one.remedy[0].lower() + one.remedy[1:], APPLY_CONFIG)
+        advice = advise_edit(one.remedy[0].lower() + one.remedy[1:], UP)
         return Refused("reaches-into-stricter", f"apply {config.path}", f"{one.key}: {one.what}", advice)
     return None
 

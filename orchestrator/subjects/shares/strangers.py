@@ -8,12 +8,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from functools import partial
 
 from attrs import frozen
 
 from orchestrator.config import Config
-from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
-from orchestrator.remote_command import CommandEffect
+from orchestrator.errors import StepFailedError
+from orchestrator.node_call import ask_each, call_node, output_of
+from orchestrator.probes.kept_part import KeptPart, PartWork
+from orchestrator.probes.probe import Answer, Question
 from orchestrator.subjects.flusher.samba_lines import takes_modules
 from orchestrator.subjects.shares.section import option_id
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
@@ -21,7 +24,7 @@ from orchestrator.text.node_parts import PLACES
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
-from states.model.facts import ClusterFacts
+from states.machines.kept_part import Difference, PartState
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_decision
 
@@ -108,33 +111,34 @@ def parse_node_samba(said: str) -> NodeSamba | None:
     return NodeSamba(parse_sections(effective), own, ours, expire, knows_leases)
 
 
-async def close_to_strangers(
-    config: Config, transport: Transport, facts: ClusterFacts, *, mends: bool
-) -> list[Problem]:
-    """Bring each node's settings up to date if `mends`. Returns what stays open."""
+async def _read_samba(config: Config, transport: Transport, node: str) -> NodeSamba | None:
+    """Other findings name a node that is silent, or whose smb.conf is wrong."""
+    call = ("show_samba_settings", config.samba.smb_conf, CLOSED_CONF)
+    return parse_node_samba(output_of(await call_node(transport, node, SCRIPT, call)) or "")
 
-    async def tend(node: str) -> list[Problem]:
-        look = ("show_samba_settings", config.samba.smb_conf, CLOSED_CONF)
-        said = output_of(await call_node(transport, node, SCRIPT, look, effect=CommandEffect.READ))
-        if said is None or (samba := parse_node_samba(said)) is None:
-            return []  # other findings name a node that is silent, or whose smb.conf is wrong
-        text = render_closed_conf(config, samba)
-        if text.strip() == samba.ours:
-            return [] if mends else list(_left_open(config, node, samba))
-        why = f"{CLOSED_CONF} is missing, or does not fit smb.conf or this Samba"
-        if mends:
-            write = ("write_closed_conf", CLOSED_CONF, text)
-            outcome = await call_node(transport, node, SCRIPT, write, effect=CommandEffect.IDEMPOTENT)
-            if output_of(outcome) is not None:
-                return list(_left_open(config, node, samba))
-            why = complaint_of(outcome)
-        what = f"Samba on {node} may be open to strangers, or closed to guests"
-        return [Problem(OPEN_TO_STRANGERS, node, what, why, Advice("to correct that", UP))]
 
-    nodes = (
-        one for one in config.storage_nodes if config.share and takes_modules(config) and facts.node(one).reachable
-    )
-    return [one for found in (await ask_each(nodes, tend)).values() for one in found]
+async def _look(question: Question) -> Answer:
+    config, problems, differences = question.config, list[Problem](), list[Difference]()
+    nodes = question.storing if config.share and takes_modules(config) else ()
+    for node, samba in (await ask_each(nodes, partial(_read_samba, config, question.remote.transport))).items():
+        if samba is not None and render_closed_conf(config, samba).strip() != samba.ours:
+            what = f"Samba on {node} may be open to strangers, or closed to guests"
+            why = f"{CLOSED_CONF} is missing, or does not fit smb.conf or this Samba"
+            problems.append(Problem(OPEN_TO_STRANGERS, node, what, why, Advice("to correct that", UP)))
+            lines = ", ".join(f"`{one}`" for one in closing_lines(config, samba)) or "no setting of ours"
+            differences.append(Difference.of(node, PartState.DIFFERENT, f"Against strangers, {node} has {lines}."))
+        elif samba is not None and (question.thorough or question.after_change):
+            problems += _left_open(config, node, samba)
+    return Answer(problems, differences=differences)
+
+
+async def _apply(work: PartWork) -> None:
+    if (samba := await _read_samba(work.config, work.site.remote.transport, work.node)) is None:
+        raise StepFailedError(f"testparm cannot read {work.config.samba.smb_conf}")
+    await work.call(SCRIPT, ("write_closed_conf", CLOSED_CONF, render_closed_conf(work.config, samba)))
+
+
+CLOSED_SAMBA = KeptPart("settings against strangers", _look, _apply, needs_shares=True)
 
 
 def _left_open(config: Config, node: str, samba: NodeSamba) -> Iterator[Problem]:

@@ -7,22 +7,27 @@ import json
 import re
 from collections.abc import Iterator
 
+from attrs import evolve
+
 from orchestrator.config import Config
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.node_call import call_node, output_of
-from orchestrator.remote_command import CommandEffect
+from orchestrator.probes.kept_part import KeptPart, PartWork
+from orchestrator.probes.probe import Answer, Question
 from orchestrator.subjects.shares.access import admins_of, has_writers
 from orchestrator.subjects.shares.section import SHARES_GID, USUAL_ADMINS, ShareSection, option_id
 from orchestrator.text.read_shell_scripts import PACKAGE
-from orchestrator.transport import Transport
+from states.machines.kept_part import Difference, PartState
+from states.model.change import Change
+from states.model.facts import ClusterFacts
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import APPLY_CONFIG, UP, Advice, advise_decision, advise_edit, advise_repair
+from states.model.remedy import UP, Advice, advise_decision, advise_edit, advise_repair
+from states.model.state_enums import Layer
 
 TOP_CHANGEABLE = ProblemKind("share-top-changeable", Severity.WARNING)
 TOP_OPEN = ProblemKind("share-top-open", Severity.WARNING)
 TOP_NARROW = ProblemKind("share-top-narrow", Severity.NOTICE)
 TOP_UNREAD = ProblemKind("share-top-unread", Severity.WARNING)
-TOP_MENDED = ProblemKind("share-top-mended", Severity.NOTICE)
 NO_PYTHON = "python3 is not installed"
 SCRIPT = (
     f'tend_tops() {{ if [ -x /usr/bin/python3 ]; then /usr/bin/python3 -IS -c "$1" "$2"; else echo {NO_PYTHON}; fi; }}'
@@ -30,15 +35,32 @@ SCRIPT = (
 NAME_ADMINS = f'write admins = ["{USUAL_ADMINS}"] into [samba]'
 
 
-async def tend_top_folders(config: Config, transport: Transport, node: str, *, mends: bool) -> list[Problem]:
-    """Check the rights of the shares' top folders, and return the problems. `node`: a node that has these folders.
-    `mends`: also mend the folders of shares with administrators."""
-    if not _shares_with_top(config):
-        return []
-    effect = CommandEffect.IDEMPOTENT if mends else CommandEffect.READ
-    outcome = await call_node(transport, node, SCRIPT, top_folders_call(config, mends=mends), effect=effect)
+def node_with_folders(facts: ClusterFacts) -> str:
+    """Return a node that has the shares' folders, and on which no access to them would block; "" if there is none."""
+    for node in facts.nodes:
+        is_frozen = node.fencing or any(side.suspended for _, side in node.sides)
+        if not is_frozen and any((one.kind, one.state) == ("shares", Layer.UP) for one in node.layers):
+            return node.name
+    return ""
+
+
+async def _look(question: Question) -> Answer:
+    config, node = question.config, node_with_folders(question.facts)
+    if not node or not _shares_with_top(config):
+        return Answer()
+    outcome = await call_node(question.remote.transport, node, SCRIPT, top_folders_call(config, mends=False))
     said = output_of(outcome)
-    return list(parse_top_folders(config, node, str(outcome) if said is None else said, mends=mends))
+    answer = parse_top_folders(config, node, str(outcome) if said is None else said)
+    if question.thorough or question.after_change:
+        return answer
+    return evolve(answer, problems=(one for one in answer.problems if one.severity is not Severity.NOTICE))
+
+
+async def _apply(work: PartWork) -> None:
+    await work.call(SCRIPT, top_folders_call(work.config, mends=True))
+
+
+TOP_FOLDERS = KeptPart("rights of the top folders", _look, _apply, needs_shares=True)
 
 
 def _shares_with_top(config: Config) -> dict[str, ShareSection]:
@@ -73,49 +95,51 @@ def _mode_of_new_files(share: ShareSection) -> int:
     return given.get("createmask", 0o660) | given.get("directorymask", 0o770)
 
 
-def parse_top_folders(config: Config, node: str, said: str, *, mends: bool) -> Iterator[Problem]:
-    """Yield the problems in the output of SCRIPT. A share without administrators has never been protected, so it is no
-    fault if its folder cannot be read."""
+def parse_top_folders(config: Config, node: str, said: str) -> Answer:
+    """Read the output of SCRIPT. A share without administrators has never been protected, so it is no fault if its
+    folder cannot be read. A folder that `up` has just made has no ACL yet, and its protection is no news."""
     rows = {row[0]: row[1:] for row in (json.loads(line) for line in said.splitlines() if line.startswith('["'))}
+    problems, changes, mount = list[Problem](), list[Change](), ""
     for name, share in _shares_with_top(config).items():
         faults, error = rows.get(name, ((), " ".join(said.split()) or "no answer"))
         if not admins_of(config, share):
-            yield from _without_admins(name, config.folder_of(share), faults, mends=mends)
+            problems += _without_admins(name, config.folder_of(share), faults)
         elif error:
             what = f"users may be able to change the rights of the share {name}"
             words = (
                 f"install python3 on {node}" if error == NO_PYTHON else f"on {node}, look at {config.folder_of(share)}"
             )
-            yield Problem(TOP_UNREAD, node, what, error, advise_repair(node, words, UP))
+            problems.append(Problem(TOP_UNREAD, node, what, error, advise_repair(node, words, UP)))
         else:
-            yield from _with_admins(name, config.folder_of(share), faults, mends=mends)
+            problems += _with_admins(name, config.folder_of(share), faults)
+            if "open" in faults or "changeable" in faults:
+                mount = share.service or share.filesystem
+            if "open" in faults:
+                changes.append(Change(f"Logins on the nodes can no longer reach the files of the share {name}."))
+            elif "changeable" in faults and "had-acl" in faults:
+                changes.append(Change(f"Only administrators can change the ACL of the top folder of {name}."))
+    return Answer(problems, differences=[Difference(node, PartState.DIFFERENT, tuple(changes), mount)] * bool(mount))
 
 
-def _without_admins(name: str, folder: str, faults: list[str], *, mends: bool) -> Iterator[Problem]:
+def _without_admins(name: str, folder: str, faults: list[str]) -> Iterator[Problem]:
     """Yield the findings for a share without administrators. They are only notes, because the owner may have chosen
     these rights."""
     seen = f"any writer can change the ACL of {folder}"
-    if "open" in faults and not mends:
-        yield Problem(TOP_OPEN, "samba", _open(name), seen, advise_edit(NAME_ADMINS, APPLY_CONFIG), Severity.NOTICE)
+    if "open" in faults:
+        yield Problem(TOP_OPEN, "samba", _open(name), seen, advise_edit(NAME_ADMINS, UP), Severity.NOTICE)
     if "narrow" in faults:
         advice = advise_decision(f"{NAME_ADMINS}, so that an administrator can repair it", "samba")
         yield Problem(TOP_NARROW, "samba", _narrow(name), seen, advice)
 
 
-def _with_admins(name: str, folder: str, faults: list[str], *, mends: bool) -> Iterator[Problem]:
-    """Yield the findings for a share with administrators. A folder that `up` has just made is "changeable", too. It has
-    no ACL yet, so its repair is not reported."""
+def _with_admins(name: str, folder: str, faults: list[str]) -> Iterator[Problem]:
     mend = Advice("to mend that", UP)
-    if mends and ("open" in faults or {"changeable", "had-acl"} <= set(faults)):
-        could = "each login on a node could reach its files" if "open" in faults else "users could change its ACL"
-        what = f"the top folder of the share {name} was not protected"
-        yield Problem(TOP_MENDED, "samba", what, could, Advice("it is protected now"))
-    if "changeable" in faults and not mends:
+    if "changeable" in faults:
         what = f"a user can lock all others out of the share {name}"
         yield Problem(TOP_CHANGEABLE, "samba", what, f"users can change the ACL of {folder}", mend)
-    if "open" in faults and not mends:
+    if "open" in faults:
         yield Problem(TOP_OPEN, "samba", _open(name), f"the mode of {folder} allows that", mend)
-    if "narrow" in faults and (not mends or "changeable" in faults):
+    if "narrow" in faults:
         advice = advise_decision("if that is not meant, have an administrator of the share repair it", "samba")
         yield Problem(TOP_NARROW, "samba", _narrow(name), f"see the ACL of {folder}", advice)
 

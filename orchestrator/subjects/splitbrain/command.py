@@ -25,7 +25,7 @@ from orchestrator.cli.common import (
     verbose_option,
     wall_clock,
 )
-from orchestrator.cli.invocation import open_invocation
+from orchestrator.cli.invocation import carry_out_job, open_invocation
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.run.journal import Journal
@@ -147,10 +147,12 @@ def recover_splitbrain(
         whole, facts = look()
         found = assess_resources(whole, facts, names, config.nodes_with_fence_agent)
         undecided = tuple(one for one in found if one.split and one.agreed is None and one.harmless is None)
-        files = anyio.run(partial(list_differing_files, config, whole, facts, undecided, quiet=quiet))
+        compare = partial(list_differing_files, goal=whole, facts=facts, found=undecided)
+        notice = f"comparing the files of {' and '.join(one.resource for one in undecided)} on both nodes"
+        files = carry_out_job(obj, config, compare, notice=notice, quiet=quiet) if undecided else {}
         return _show_and_record_assessments(config, whole, facts, found, files, saving, as_json=as_json)
     with open_invocation(obj, config, quiet=quiet) as typed:
-        recovered, consents = recover(typed, RecoveryRequest(names, victim, shown, saving, every, quiet), look)
+        recovered, consents = recover(typed, RecoveryRequest(names, victim, shown, saving, every), look)
     if consents or as_json:
         reached, facts = recovered.reached, recovered.facts
         print_run_outcome(config, reached, facts, recovered.steps_sent, as_json=as_json, quiet=quiet)

@@ -10,18 +10,9 @@ from functools import partial
 import anyio
 from attrs import evolve, frozen
 
-from orchestrator.cli.busy_notice import run_with_busy_notice
-from orchestrator.cli.common import (
-    connect_to_nodes,
-    journal_path,
-    new_holder_and_run_id,
-    wall_clock,
-)
-from orchestrator.config import Config
 from orchestrator.errors import RefusedError, StepFailedError
 from orchestrator.run.job import JobSite
 from orchestrator.run.journal import Journal
-from orchestrator.run.progress_listener import SilentProgressListener
 from orchestrator.subjects.splitbrain.archive import free_bytes
 from orchestrator.subjects.splitbrain.archive_room import (
     ArchiveRoom,
@@ -59,7 +50,6 @@ class RecoveryRequest:
     shown: str | None
     saving: SaveOptions
     every: bool
-    quiet: bool
 
 
 def recover(typed: Invocation, request: RecoveryRequest, look: Look) -> tuple[Recovered, tuple[Consent, ...]]:
@@ -87,22 +77,21 @@ def recover(typed: Invocation, request: RecoveryRequest, look: Look) -> tuple[Re
         nothing = "Nothing to repair: no resource has a split brain."
         typed.screen.show_message(f"{' and '.join(repaired)}: repaired already." if repaired else nothing)
         return Recovered(GoalReached(), facts, 0), ()
-    _refuse_without_room(config, whole, facts, found, consents, saving, quiet=request.quiet)
+    _refuse_without_room(typed, whole, facts, found, consents, saving)
     return carry_out_recovery(typed, goal, evolve(whole, consents=consents), found, saving), consents
 
 
 def _refuse_without_room(
-    config: Config,
+    typed: Invocation,
     goal: Goal,
     facts: ClusterFacts,
     found: tuple[SplitBrainAssessment, ...],
     consents: tuple[Consent, ...],
     saving: SaveOptions,
-    *,
-    quiet: bool,
 ) -> None:
     """Raises RefusedError if the archives of recoveries that have not begun may not fit, or if a mount would hide
     them."""
+    config = typed.config
     victims = {one.resource: one.victim for one in consents}
     if not saving.waived and (host := socket.gethostname()) in config.node:
         refuse_if_mount_hides_archives(saving.folder, config.mounts, facts.node(host), victims.values())
@@ -114,7 +103,14 @@ def _refuse_without_room(
     if saving.waived or sum(room.most_bytes for room in rooms({})) <= free_bytes(saving.folder):
         return
     changed = tuple(one for one in new if one.harmless != victims[one.resource])
-    files = anyio.run(partial(list_differing_files, config, goal, facts, changed, quiet=quiet))
+
+    async def compare() -> dict[str, FileReport]:
+        async with typed.job_site() as site:
+            return await list_differing_files(site, goal, facts, changed)
+
+    with typed.screen:
+        typed.screen.show_stage("Comparing the files on both nodes, to see whether the archive fits ...")
+        files = anyio.run(compare)
     refuse_if_archives_do_not_fit(rooms(files), saving.folder)
 
 
@@ -129,33 +125,23 @@ def _last_shown_consent_tokens(journal: Journal, found: tuple[SplitBrainAssessme
 
 
 async def list_differing_files(
-    config: Config,
-    goal: Goal,
-    facts: ClusterFacts,
-    found: tuple[SplitBrainAssessment, ...],
-    *,
-    quiet: bool,
+    site: JobSite, goal: Goal, facts: ClusterFacts, found: tuple[SplitBrainAssessment, ...]
 ) -> dict[str, FileReport]:
     """List which files differ, by the token of each of these splits. Both nodes keep writing, so the
     list is approximate. It has both sides' changes, so either node can stand in for the victim. If a node's stack
     hangs, no file is read, because reading would hang, too."""
     reports = {}
-    async with connect_to_nodes(config, compare=False) as remote:
-        for one in found:
-            victim, survivor = one.sides[1].node, one.sides[0].node
-            if why := why_files_unreadable(goal, facts, one):
-                reports[one.token] = FileReport(victim, survivor, unmapped=(why,))
-                continue
-            request = VictimAndSurvivor(one.resource, victim, survivor)
-            compare = partial(approximate_file_report, remote, request, is_counted=one.ancestor)
-            try:
-                with Journal(journal_path(config), wall_clock) as journal:
-                    site = JobSite(remote, journal, SilentProgressListener(), new_holder_and_run_id()[0], wall_clock)
-                    step = partial(site.carry_out, COMPARE_FILES, victim, facts, compare)
-                    notice = f"comparing the files of {one.resource} on both nodes"
-                    report = await run_with_busy_notice(notice, step, quiet=quiet)
-                    reports[one.token] = await with_user_names(remote, report)
-            except StepFailedError as why:  # the rest of the evidence is worth showing all the same
-                unseen = f"no file could be read: {why}"
-                reports[one.token] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))
+    for one in found:
+        victim, survivor = one.sides[1].node, one.sides[0].node
+        if why := why_files_unreadable(goal, facts, one):
+            reports[one.token] = FileReport(victim, survivor, unmapped=(why,))
+            continue
+        request = VictimAndSurvivor(one.resource, victim, survivor)
+        compare = partial(approximate_file_report, site.remote, request, is_counted=one.ancestor)
+        try:
+            report = await site.carry_out(COMPARE_FILES, victim, facts, compare)
+            reports[one.token] = await with_user_names(site.remote, report)
+        except StepFailedError as why:  # the rest of the evidence is worth showing all the same
+            unseen = f"no file could be read: {why}"
+            reports[one.token] = FileReport(victim, survivor, approximate=True, unmapped=(unseen,))
     return reports

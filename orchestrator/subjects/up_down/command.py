@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
 from pathlib import Path
@@ -16,6 +16,7 @@ from attrs import asdict, frozen
 
 from orchestrator.advice_output import advice_to_json
 from orchestrator.cli import completers
+from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import (
     VERBOSE,
     confirm_or_abort,
@@ -29,23 +30,24 @@ from orchestrator.config import Config
 from orchestrator.probes.set_up import close_config_with_passwords
 from orchestrator.render import (
     make_console,
+    print_changes,
     print_status_and_next_step,
     print_wrapped,
 )
 from orchestrator.run.progress_listener import RunOutcome
-from orchestrator.subjects.adoption.findings import kept_default_problems
-from orchestrator.subjects.adoption.in_force import record_defaults_in_force
 from orchestrator.subjects.installation.in_force import REPLACE_FLAG
 from orchestrator.subjects.shares.addresses import dns_records
 from orchestrator.subjects.up_down.down import take_down
 from orchestrator.subjects.up_down.introduction import Introduction
 from orchestrator.subjects.up_down.invocation import Invocation
+from orchestrator.subjects.up_down.plan_up import UpPlan
 from orchestrator.subjects.up_down.restart import restart_nodes
-from orchestrator.subjects.up_down.up import bring_up
+from orchestrator.subjects.up_down.up import UpRequest, bring_up
 from states.diagnosis.take_over_doubts import rehearsal_problems
 from states.health.last_tests import interrupted_restore_problems
 from states.health.resync_summary import running_resyncs
 from states.health.serving_summary import ServingState, summarize_serving
+from states.model.change import YES_FLAG, Change
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import GoalReached, Refused
@@ -62,7 +64,12 @@ NOTHING_NEW = Introduction({})
 
 
 @click.command()
-@click.option("--apply-config", is_flag=True, help="Also change files on the nodes that differ from cluster.toml.")
+@click.option(
+    "--apply-config",
+    is_flag=True,
+    help="Also replace files that somebody else has written on the nodes. Includes --yes.",
+)
+@click.option("-y", YES_FLAG, is_flag=True, help="Agree to changes that take something away, and do not ask.")
 @click.option(
     "--degraded", is_flag=True, help="Continue without a node that is known to be off. See `fence` and `fence-ack`."
 )
@@ -85,6 +92,7 @@ NOTHING_NEW = Introduction({})
 def up(
     obj: dict[str, Path | None],
     apply_config: bool,
+    yes: bool,
     degraded: bool,
     risks: bool,
     replace_config: bool,
@@ -99,7 +107,9 @@ def up(
     You can type `up` again at any time: it looks at the nodes first, does only what is missing, and changes nothing if
     everything runs. To see what it would do: `orchestrate plan`.
 
-    It says how to open the shares only once, and again if that changes. --verbose always says it."""
+    After an edit of cluster.toml, it says what has changed. It asks first if clients or you would lose something.
+
+    It says how to open the shares only once. --verbose always says it."""
     if risks and not degraded:
         raise click.UsageError(f"{RISK_FLAG} works only with --degraded")
     read = read_config_to_apply(obj)
@@ -114,14 +124,15 @@ def up(
     )
     with open_invocation(obj, config, quiet=quiet) as typed:
         owner = _OwnerAtTerminal(config, may_ask=not as_json and sys.stdin.isatty(), quiet=quiet)
-        outcome = bring_up(typed, goal, owner, waits=not no_wait, converts=convert_volumes)
-        record_defaults_in_force(config, typed.journal.path)
+        outcome, changes = bring_up(typed, UpRequest(goal, not no_wait, convert_volumes, yes, read.kept_folders), owner)
         introduction = NOTHING_NEW if as_json or quiet else _choose_introduction(typed, outcome)
         introduction.record(typed.journal)
-    outcome = _with_kept_defaults(config, outcome)
-    records = [asdict(one) for one in dns_records(config)]
-    more = {"dns_records": records} if records else None
-    print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, introduction=introduction, more=more)
+    more: dict[str, Any] = {"changes": [one.words for one in changes]} if changes else {}
+    more |= {"dns_records": records} if (records := [asdict(one) for one in dns_records(config)]) else {}
+    if changes and not (as_json or quiet or read.is_new_pair or _is_verbose()):
+        _print_changes(config, outcome, changes)
+    else:
+        print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, introduction=introduction, more=more)
     return 0
 
 
@@ -131,15 +142,24 @@ def _choose_introduction(typed: Invocation, outcome: RunOutcome) -> Introduction
     if summarize_serving(goal, outcome.facts).answer is not ServingState.YES:
         return NOTHING_NEW
     whole = Introduction.of_pair(typed.config, outcome.facts)
-    if click.get_current_context().meta.get(VERBOSE):
+    if _is_verbose():
         return whole
     has_only_repaired = goal.on_nodes and not typed.screen.has_shown_installation
     return whole.news(typed.journal) if outcome.sent and not has_only_repaired else NOTHING_NEW
 
 
-def _with_kept_defaults(config: Config, outcome: RunOutcome) -> RunOutcome:
-    kept = tuple(f"{one.what}: {one.evidence}; {one.remedy}" for one in kept_default_problems(config))
-    return outcome._replace(reached=GoalReached(outcome.reached.warnings + kept))
+def _is_verbose() -> bool:
+    return bool(click.get_current_context().meta.get(VERBOSE))
+
+
+def _print_changes(config: Config, outcome: RunOutcome, changes: Sequence[Change]) -> None:
+    """Print what has changed, and then only what is wrong."""
+    for warning in outcome.reached.warnings:
+        print_wrapped(make_console(sys.stderr), f"warning: {warning}")
+    print_changes(changes, sys.stdout)
+    goal = config.build_goal(Direction.UP)
+    if summarize_serving(goal, outcome.facts).answer is not ServingState.YES or next_step(goal, outcome.facts):
+        print_status_and_next_step(config, outcome.facts, sys.stdout, only_wrong=bool(config.above_drbd))
 
 
 @frozen
@@ -158,6 +178,16 @@ class _OwnerAtTerminal:
             print_wrapped(make_console(sys.stderr), f"{refused.evidence}.\n{advice.cost}.{safe}")
             confirm_or_abort("Serve from this copy anyway?")
         return self.may_ask
+
+    def agrees_to(self, changes: Sequence[Change]) -> bool:
+        """Raises UserDeclinedError if the answer is no."""
+        if self.may_ask:
+            print_changes(changes, sys.stderr, marks_losses=True)
+            confirm_or_abort("Make these changes?")
+        return self.may_ask
+
+    async def wait_for(self, look: Callable[[], Awaitable[UpPlan]]) -> UpPlan:
+        return await run_with_busy_notice("looking at the nodes", look, quiet=self.quiet or not sys.stderr.isatty())
 
     def agrees_to_conversion(self, volumes: list[BackingVolume]) -> bool:
         lines = ("Versions need thin volumes.", *map(describe_conversion, volumes), "That cannot be undone. Go on?")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 
 from attrs import evolve, frozen
 
@@ -42,6 +42,10 @@ class Invocation:
                 yield remote.with_config(config)
 
         return evolve(self, config=config, connect=connect)
+
+    def over(self, remote: NodeScriptRunner) -> Invocation:
+        """Return the same command, which uses these connections and makes no others."""
+        return evolve(self, connect=lambda: nullcontext(remote))
 
     async def look(self) -> ClusterFacts:
         """Look at every node, over connections of its own."""

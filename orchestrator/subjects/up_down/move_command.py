@@ -35,7 +35,7 @@ from orchestrator.subjects.clients.before_move import (
     parse_open_files,
     protocols_of,
 )
-from orchestrator.subjects.comparison.run import warn_of_differences
+from orchestrator.subjects.comparison.command import warn_of_differences
 from orchestrator.subjects.up_down.clients_get_in import (
     await_clients,
     refusal_to_finish,

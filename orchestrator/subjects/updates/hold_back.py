@@ -6,16 +6,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from orchestrator.config import Config
-from orchestrator.node_call import ask_each, call_node, complaint_of, output_of
+from orchestrator.node_call import ask_each, call_node, output_of
+from orchestrator.probes.kept_part import KeptPart, PartWork
+from orchestrator.probes.probe import Answer, Question
 from orchestrator.remote_command import CommandEffect
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.text.output_sections import OutputSections, parse_seconds
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
+from states.machines.kept_part import Difference, PartState
 from states.model.distributions import DEBIAN, SAMBA_UNITS, all_unit_names
-from states.model.facts import ClusterFacts
-from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import UP, advise_repair
 from states.subjects.updates.nightly import HeldUpdates, Setback, parse_setback
 
 SCRIPT = read_scripts("subjects/updates/hold_back.sh")
@@ -46,7 +46,6 @@ async def note_setback(transport: Transport, nodes: Iterable[str], setback: Setb
     await ask_each(nodes, lambda node: call_node(transport, node, SCRIPT, call, effect=CommandEffect.IDEMPOTENT))
 
 
-UPDATES_NOT_HELD = ProblemKind("updates-not-held", Severity.NOTICE)
 WAITING_FILE, SINCE_FILE = RECORD_PATHS["WAITING_UPDATES_FILE"], RECORD_PATHS["WAITING_SINCE_FILE"]
 Daemons = tuple[tuple[str, ...], tuple[str, ...]]
 """Debian's packages whose installation restarts some daemons, and the units of these daemons."""
@@ -108,21 +107,27 @@ def render_needrestart_settings(units: tuple[str, ...]) -> str:
     )
 
 
-async def hold_back_updates(config: Config, transport: Transport, facts: ClusterFacts) -> list[Problem]:
-    """Write both settings on each reachable storage node that has apt, or remove them if the pair has no such daemons
-    any more. Return a problem for each node on which that fails."""
+def _settings(config: Config) -> tuple[str, str]:
     packages, units = daemons_of(config)
-    settings = render_apt_settings(packages), render_needrestart_settings(units)
-    call = ("hold_back_updates", *settings) if packages else ("release_updates",)
+    return render_apt_settings(packages), render_needrestart_settings(units)
 
-    async def install(node: str) -> Problem | None:
-        outcome = await call_node(transport, node, SCRIPT, call, effect=CommandEffect.IDEMPOTENT, limit=90.0)
-        if output_of(outcome) is not None:
-            return None
-        what = f"the settings for automatic updates could not be changed on {node}"
-        advice = advise_repair(node, f"on {node}, make /etc writable", UP)
-        return Problem(UPDATES_NOT_HELD, node, what, complaint_of(outcome), advice)
 
-    nodes = (facts.node(name) for name in config.storage_nodes)
-    asked = (node.name for node in nodes if node.reachable and (packages or node.waiting_updates is not None))
-    return [one for one in (await ask_each(asked, install)).values() if one is not None]
+async def _look(question: Question) -> Answer:
+    if not daemons_of(question.config)[0]:
+        nodes = (one for one in question.storing if question.facts.node(one).waiting_updates is not None)
+        words = "{} no longer holds back any automatic update.".format
+        return Answer(differences=(Difference.of(node, PartState.UNWANTED, words(node)) for node in nodes))
+    call = ("look_update_settings", *_settings(question.config))
+    said = await ask_each(question.storing, lambda node: call_node(question.remote.transport, node, SCRIPT, call))
+    words = "Automatic updates on {} do not restart the pair's daemons.".format
+    return Answer(
+        differences=(Difference.of(node, PartState.DIFFERENT, words(node)) for node in said if output_of(said[node]))
+    )
+
+
+async def _apply(work: PartWork) -> None:
+    is_unwanted = work.difference.state is PartState.UNWANTED
+    await work.call(SCRIPT, ("release_updates",) if is_unwanted else ("hold_back_updates", *_settings(work.config)))
+
+
+HELD_UPDATES = KeptPart("settings for automatic updates", _look, _apply)

@@ -16,9 +16,7 @@ from orchestrator.node.job_record import describe_job
 from orchestrator.node.lease import describe_this_run, own_holder_id
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import output_of
-from orchestrator.probes.all_probes import collect_answers
-from orchestrator.probes.health import cluster_health
-from orchestrator.probes.probe import Question
+from orchestrator.probes.probe import FindAlarms, Question
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.run.job_records import write_job_record
 from orchestrator.run.journal import Journal
@@ -49,9 +47,12 @@ class NightlyUpdate:
     typed: Invocation
     remote: NodeScriptRunner
     setback: Setback | None
+    find_alarms: FindAlarms
 
     @classmethod
-    def of(cls, question: Question, journal: Journal, setback: Setback | None) -> NightlyUpdate:
+    def of(
+        cls, question: Question, journal: Journal, setback: Setback | None, find_alarms: FindAlarms
+    ) -> NightlyUpdate:
         """Its holder is that of a command, so that the supervisor's own repairs wait for its runs."""
         config, epoch = question.config, question.now - anyio.current_time()
         who = describe_this_run("update", question.now)
@@ -61,7 +62,7 @@ class NightlyUpdate:
         typed = Invocation(
             config, journal, screen, lambda: nullcontext(remote), holder, lambda: epoch + anyio.current_time()
         )
-        return cls(typed, remote, setback)
+        return cls(typed, remote, setback, find_alarms)
 
     @property
     def goal(self) -> Goal:
@@ -109,12 +110,11 @@ class NightlyUpdate:
 
     async def _require_ready_pair(self) -> ClusterFacts:
         facts = await self.typed.look()
-        probed = await collect_answers(Question(self.remote, facts, self.typed.clock()))
-        alarms = cluster_health(self.typed.config, facts, probed.problems).alarms
+        alarms, unanswered = await self.find_alarms(Question(self.remote, facts, self.typed.clock()))
         if why := why_pair_is_not_ready(self.goal, facts, alarms):
             raise StepFailedError(why)
-        if probed.unanswered:
-            raise StepFailedError(f"a node gave no answer about: {', '.join(probed.unanswered)}")
+        if unanswered:
+            raise StepFailedError(f"a node gave no answer about: {', '.join(unanswered)}")
         return facts
 
     async def give_up_if_interrupted(self) -> None:

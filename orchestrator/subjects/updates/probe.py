@@ -66,9 +66,11 @@ async def _keep_schedule(question: Question, journal: Journal, found: list[HeldU
         return True
     elif why_nobody or night is None or not are_automatic(found) or not night.is_attempt_due(setback, question.now):
         return False
+    if question.find_alarms is None:
+        raise ValueError("only a supervisor installs updates at night")
     from orchestrator.subjects.updates.nightly import NightlyUpdate  # `status` must not wait for it
 
-    update = NightlyUpdate.of(question, journal, setback)
+    update = NightlyUpdate.of(question, journal, setback, question.find_alarms)
     await (update.give_up_if_interrupted() if night is None else update.attempt(night))
     return True
 

@@ -17,8 +17,7 @@ from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError
 from orchestrator.subjects.shares.access import access_of_user, shares_naming
 from orchestrator.subjects.users import operations
-from orchestrator.subjects.users.account_commands import (
-    align_columns,
+from orchestrator.subjects.users.account_command import (
     change_warnings,
     exit_code_of,
     inherited_shares,
@@ -26,10 +25,11 @@ from orchestrator.subjects.users.account_commands import (
     report,
     run_on_accounts,
 )
-from orchestrator.subjects.users.add_from_table import add_table
 from orchestrator.subjects.users.directory import StoredChange, read_directory
+from orchestrator.subjects.users.table_command import add_table
 from orchestrator.subjects.users.user_table import MOST_BYTES, NewUser, parse_user_table
 from orchestrator.subjects.users.valid_names import HIGHEST_NUMBER, HOW_TO_NAME, why_no_account_name
+from orchestrator.text.columns import align_columns
 from states.subjects.users.problems import REPAIR_LIST, describe_changes, refuse_parted_lists
 
 Options = dict[str, Path | None]

@@ -8,24 +8,42 @@ from collections.abc import Collection, Iterable, Mapping
 
 from attrs import evolve
 
+from orchestrator.errors import StepFailedError
 from orchestrator.node_call import output_of
+from orchestrator.probes.kept_part import KeptPart, PartWork
+from orchestrator.probes.probe import Answer, Question
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.shares.section import SHARES_GID
 from orchestrator.subjects.users.node_calls import MANY_ACCOUNTS_SECONDS, AccountCall, AccountNodes, as_whole_file
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.sanitize import decode_and_sanitize
 from orchestrator.transport import CommandExited, Outcome
+from states.machines.kept_part import Difference, PartState
 from states.model.facts import ClusterFacts
-from states.model.problem import Problem
 from states.model.state_enums import Layer
 from states.subjects.users.problems import AccountDifferences, Conflict, account_problems
 
 
-async def find_account_problems(nodes: AccountNodes, facts: ClusterFacts, *, repair: bool = False) -> list[Problem]:
-    """Of the nodes that answer. `repair`: first give them the accounts that they lack."""
+async def _look(question: Question) -> Answer:
+    nodes, facts = AccountNodes(question.config, question.remote.transport), question.facts
     names = reachable_storage_nodes(nodes, facts)
-    found = await compare_accounts(nodes, names, names if repair else (), reads_mount=can_read_mounts(facts))
-    return [problem for one in found for problem in account_problems(one)]
+    found = await compare_accounts(nodes, names, reads_mount=can_read_mounts(facts), reads_restrictions=True)
+    words = "{} gets the pair's users and groups.".format
+    return Answer(
+        (problem for one in found for problem in account_problems(one)),
+        differences=(Difference.of(one.node, PartState.DIFFERENT, words(one.node)) for one in found if one.is_behind),
+    )
+
+
+async def _apply(work: PartWork) -> None:
+    nodes = AccountNodes(work.config, work.site.remote.transport)
+    names, reads_mount = reachable_storage_nodes(nodes, work.facts), can_read_mounts(work.facts)
+    for one in await compare_accounts(nodes, names, (work.node,), reads_mount=reads_mount):
+        if one.node == work.node and one.error:
+            raise StepFailedError(one.error)
+
+
+ACCOUNTS = KeptPart("accounts", _look, _apply)
 
 
 def can_read_mounts(facts: ClusterFacts) -> bool:
@@ -43,11 +61,21 @@ def reachable_storage_nodes(nodes: AccountNodes, facts: ClusterFacts) -> list[st
 
 
 async def compare_accounts(
-    nodes: AccountNodes, names: Iterable[str], repair: Collection[str] = (), *, reads_mount: bool = False
+    nodes: AccountNodes,
+    names: Iterable[str],
+    repair: Collection[str] = (),
+    *,
+    reads_mount: bool = False,
+    reads_restrictions: bool = False,
 ) -> list[AccountDifferences]:
     """Compare these nodes with the list of a node that serves; empty if none does. `repair`: nodes that may be changed.
-    `reads_mount`: also find out who could change the list on the replicated disk."""
-    show = ("show_copy_of_list", *["and-restrictions"] * bool(repair), *["and-folder"] * reads_mount)
+    `reads_mount`: also find out who could change the list on the replicated disk. `reads_restrictions`: also ask
+    whether Samba keeps the right users out, as a repair does."""
+    show = (
+        "show_copy_of_list",
+        *["and-restrictions"] * bool(repair or reads_restrictions),
+        *["and-folder"] * reads_mount,
+    )
     outcomes = await nodes.run_on_each(names, AccountCall(show, effect=CommandEffect.READ))
     copies = {
         node: OutputSections.parse(text) for node, one in outcomes.items() if (text := output_of(one)) is not None
@@ -73,6 +101,7 @@ async def compare_accounts(
             untrusted=copies[node].get("untrusted") or "",
             open_top=_open_top(nodes, copies[node]),
             went_back=node in ahead,
+            is_behind=node not in behind and is_behind(node),
         )
         for node, one in found.items()
     ]

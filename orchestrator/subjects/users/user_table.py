@@ -11,7 +11,7 @@ from datetime import date
 
 from attrs import evolve, field, frozen
 
-from orchestrator.config.decode_and_normalize import decode_guessing_encoding
+from orchestrator.config.decode_and_normalize import decode_utf8
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.users import exported_accounts as exported
 from orchestrator.subjects.users.valid_names import HIGHEST_NUMBER, HOW_TO_NAME, why_no_account_name, why_no_password
@@ -88,8 +88,8 @@ class _Row:
 def parse_user_table(data: bytes, source: str, today: date) -> UserTable:
     """Parse a CSV file of new users, or the lines of /etc/passwd or of pdbedit. `source`: the file's name, for messages.
     Raises ConfigError, which names the lines that are wrong."""
-    text, is_unicode = _decode(data, source)
-    entries, notes = _read_colon_lines(text) or _read_table(text, source, today, is_unicode=is_unicode)
+    text = _decode(data, source)
+    entries, notes = _read_colon_lines(text) or _read_table(text, source, today)
     lines, mistakes = dict[str, int](), []
     for one in entries:
         found = [] if one.why_left_out else list(one.mistakes)
@@ -133,16 +133,14 @@ def _read_colon_lines(text: str) -> tuple[list[_Entry], list[str]] | None:
             continue
         cells = {"user": found["user"], "uid": "" if int(found["uid"]) == exported.NO_UID else found["uid"]}
         user = evolve(_user_of(cells), password_hash=exported.hash_of(found))
-        entries.append(
-            _Entry(at, user, exported.why_no_person(found), tuple(_mistakes_of_user(user, cells, is_unicode=True)))
-        )
+        entries.append(_Entry(at, user, exported.why_no_person(found), tuple(_mistakes_of_user(user, cells))))
     notes = ["such a list has no groups. Add them with `orchestrate group add`"]
     if form is not exported.SMBPASSWD_LINE:
         notes.append("such a list has no passwords, and does not say who is disabled. That of `pdbedit -Lw` has both")
     return entries, notes
 
 
-def _read_table(text: str, source: str, today: date, *, is_unicode: bool) -> tuple[list[_Entry], list[str]]:
+def _read_table(text: str, source: str, today: date) -> tuple[list[_Entry], list[str]]:
     heading, below = _find_heading(re.sub(r"(?m)^# *(?=<(user)?name>;)", "", text), source)  # openmediavault's headings
     columns, titles = _columns(heading, source), [_trim(one) for one in heading.cells]
     groups = [at for at, one in enumerate(titles) if _meaning(one) == "groups"]
@@ -156,7 +154,7 @@ def _read_table(text: str, source: str, today: date, *, is_unicode: bool) -> tup
             notes.append(f"the password of {_trim(cells['user'])} is a hash or a mask, and is not used")
             del cells["password"]
         user = _user_of(cells)
-        entry = _Entry(row.line, user, "", tuple(_mistakes_of_user(user, cells, is_unicode=is_unicode)), tuple(notes))
+        entry = _Entry(row.line, user, "", tuple(_mistakes_of_user(user, cells)), tuple(notes))
         if wrong := tuple(_mistakes_of_row(row, heading)):  # its cells may have slipped
             entry = evolve(entry, mistakes=(*wrong, *entry.mistakes))
         else:
@@ -196,20 +194,19 @@ def _with_states(entry: _Entry, cells: Sequence[tuple[str, str, str]], today: da
     return entry
 
 
-def _decode(data: bytes, source: str) -> tuple[str, bool]:
-    """Decode the file. Returns the text, and whether its letters beyond ASCII are certain."""
+def _decode(data: bytes, source: str) -> str:
     if len(data) > MOST_BYTES:
         raise ConfigError(f"{source} is larger than {MOST_BYTES >> 20} MiB, which no table of users is")
     if data.startswith(WORKBOOKS):
         raise ConfigError(f"{source} is a spreadsheet's own file\n  Save it as 'CSV UTF-8'")
     if data.startswith(b"\x1f\x8b"):
         raise ConfigError(f"{source} is an archive, as only the old server can read it\n  {FROM_SAMBA}")
-    text, guessed = decode_guessing_encoding(data)
+    text = decode_utf8(data, source, "'CSV UTF-8'")
     if "\0" in text:
         raise ConfigError(f"{source} is no text\n  Save it as 'CSV UTF-8'")
     if re.match(r'\s*(\[\s*)?\{\s*"', text):
         raise ConfigError(f"{source} is JSON\n  Export the users as CSV. {FROM_SAMBA}")
-    return text.removesuffix("\x1a"), not guessed
+    return text.removesuffix("\x1a")
 
 
 def _find_heading(text: str, source: str) -> tuple[_Row, list[_Row]]:
@@ -312,7 +309,7 @@ def _width(cells: Sequence[str]) -> int:
     return max(at + 1 for at, one in enumerate(cells) if _trim(one))
 
 
-def _mistakes_of_user(user: NewUser, cells: dict[str, str], *, is_unicode: bool) -> Iterator[str]:
+def _mistakes_of_user(user: NewUser, cells: dict[str, str]) -> Iterator[str]:
     if not user.name:
         yield "it has no user's name"
     if user.name.lower() in TOTALS and not user.password:
@@ -325,16 +322,14 @@ def _mistakes_of_user(user: NewUser, cells: dict[str, str], *, is_unicode: bool)
     if _trim(cells.get("uid", "")) and not 0 < (user.uid or 0) <= HIGHEST_NUMBER:
         yield f"a whole number without separators was expected as uid, found {cells['uid']!r}"
     if user.password:
-        yield from _mistakes_of_password(user, is_unicode=is_unicode)
+        yield from _mistakes_of_password(user)
 
 
-def _mistakes_of_password(user: NewUser, *, is_unicode: bool) -> Iterator[str]:
+def _mistakes_of_password(user: NewUser) -> Iterator[str]:
     if why := why_no_password(user.password):
         yield why
     elif user.password != _trim(user.password):
         yield "the password begins or ends with a space, or has an invisible character. Remove that"
-    elif not (is_unicode or user.password.isascii()):
-        yield "the password has a letter that depends on the file's encoding. Save the file as 'CSV UTF-8'"
     elif ROUNDED_NUMBER.fullmatch(user.password):
         yield "the password looks like a number that the spreadsheet has rounded. Format its column as text"
     elif FORMULA_ERROR.fullmatch(user.password):

@@ -82,16 +82,22 @@ def conversion_work(volume: BackingVolume) -> NodeWork:
     return NodeWork(volume.node, steps, needs_stop=not volume.pool, starts_after_failure=True)
 
 
+async def read_unconverted_volumes(remote: NodeScriptRunner, facts: ClusterFacts) -> list[BackingVolume]:
+    """Return the volumes that lack their pool, in the order of their conversion. Raises StepFailedError."""
+    config = remote.config
+    primaries = primary_nodes(facts, config.wanted_resource_state(versioned_resource(config)))
+    found = await ask_each(config.storage_nodes, partial(read_backing_volume, config, remote.transport))
+    return conversion_order(found.values(), primaries)
+
+
 async def volumes_to_convert(
     remote: NodeScriptRunner, facts: ClusterFacts, watch: ProgressListener, *, agreed: bool
 ) -> list[BackingVolume]:
     """Return the volumes to convert, in order. Raises RefusedError or StepFailedError only if the owner has `agreed`.
     Otherwise an obstacle is a warning, because the pair serves all the same."""
     config = remote.config
-    primaries = primary_nodes(facts, config.wanted_resource_state(versioned_resource(config)))
     try:
-        found = await ask_each(config.storage_nodes, partial(read_backing_volume, config, remote.transport))
-        volumes = conversion_order(found.values(), primaries)
+        volumes = await read_unconverted_volumes(remote, facts)
     except StepFailedError as error:
         if agreed:
             raise

@@ -46,7 +46,7 @@ from orchestrator.node.follow.node_follower import (
     FollowerSettings,
     NodeFollower,
 )
-from orchestrator.node.follow.periodic_probes import probes_for_node, room_probes_for_node, service_mount_points
+from orchestrator.node.follow.probes_of_node import probes_for_node, room_probes_for_node, service_mount_points
 from orchestrator.node.lease import describe_other_run, is_holder_dead
 from orchestrator.node.records import alarms_line
 from orchestrator.node.script_runner import NodeReply, NodeScriptRunner

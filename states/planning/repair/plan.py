@@ -43,7 +43,7 @@ from states.planning.plan import describe_step
 from states.planning.repair.addresses import node_to_empty
 from states.planning.repair.limits import RepairHistory
 from states.planning.repair.services import RepairGivenUp, ServiceRepairPlanner
-from states.subjects import exported_by_subjects
+from states.subjects.splitbrain.assessment import consents_without_person
 
 FLAPPING = ProblemKind("flapping", Severity.CRITICAL, only_leader_knows=True)
 REPAIR, OBSERVE, OFF = "repair", "observe", "off"
@@ -215,8 +215,7 @@ class _AutoRepairPlanner:
         )
 
     def _lossless_discard_consents(self, goal: Goal, wanted: WantedResource) -> tuple[Consent, ...]:
-        finders = exported_by_subjects("assessment", "consents_without_person")
-        return tuple(one for find in finders for one in find(goal, self._facts, wanted))
+        return tuple(consents_without_person(goal, self._facts, wanted))
 
     def plan_service_repairs(self, failing: tuple[ServiceFault, ...]) -> RepairHistory:
         """Add a restart or a move to the goal for each service that serves no client. Return the history, with the

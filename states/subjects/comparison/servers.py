@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 
 from states.model.problem import Problem, ProblemKind, Severity
-from states.model.remedy import APPLY_CONFIG, CHECK, advise_decision, advise_edit, advise_repair
+from states.model.remedy import CHECK, UP, advise_decision, advise_edit, advise_repair
 from states.model.usual_errors import way_on
 from states.subjects.comparison.accounts import account_problems
 from states.subjects.comparison.facts import Comparison, NodeSetup, Settings
@@ -194,7 +194,7 @@ def early_confirmation_problems(pair: Comparison, managed: frozenset[str]) -> It
         if name not in managed and pair.is_on_mounts(settings.get("path", "")) and (lacking := _lacks(settings)):
             advice = advise_repair("", f"unless speed matters more, write {lacking} into [{name}] of both smb.conf")
             if name in pair.described_shares:
-                advice = advise_edit(f"unless speed matters more, add {lacking} to the share's `options`", APPLY_CONFIG)
+                advice = advise_edit(f"unless speed matters more, add {lacking} to the share's `options`", UP)
             yield Problem(WRITES_IN_MEMORY, "samba", f"the share {name} {harm}", f"it lacks {lacking}", advice)
     for path in (path for one in pair.both for path in _async_exports(one) if pair.is_on_mounts(path)):
         advice = advise_repair("", "unless speed matters more, remove `async` from the exports of both nodes")

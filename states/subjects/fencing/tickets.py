@@ -21,7 +21,7 @@ def _refuse_ticket_unless_copies_equal(asked: RuleContext) -> tuple[str, Advice]
     takes its peer for Inconsistent, and DRBD does not freeze that node."""
     sides = (asked.own_side, asked.peer_side)
     if any(describe_quorum_fencing_drift(side, asked.wanted) for side in sides):
-        apply = Advice(command=orchestrate_command("up", "--apply-config"))
+        apply = Advice(command=UP)
         return "DRBD does not freeze a node without its peer yet", apply
     whole = all(is_synchronous_replica(side) and side.peer_disk is DiskState.UP_TO_DATE for side in sides)
     own, theirs = (side.identifiers for side in sides)

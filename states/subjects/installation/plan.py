@@ -9,7 +9,6 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Decision, Goal, RefusalKind, Refused, RunState, Step
 from states.model.installation import Installation
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
-from states.model.state_enums import Direction
 from states.model.state_table import Row, choose_row
 from states.planning.step_safety_gate import admit_steps
 from states.rules.rule_context_and_violation import advise_install_or_repair
@@ -20,7 +19,7 @@ from states.subjects.installation.steps import TABLE, ForCluster, setup_state
 def decide_installation(run: RunState) -> Decision | None:
     """The next steps; None if every node that answers has what it should have."""
     goal, facts = run.goal, run.facts
-    if not installs(goal):
+    if not goal.applies_config:
         return None
     steps = []
     for node in facts.nodes:
@@ -32,12 +31,6 @@ def decide_installation(run: RunState) -> Decision | None:
         if (row := _next_row(goal, facts, node, node.installation)) is not None:
             steps.append(Step.from_row(row, node.name, goal.resources[0].name, args=ForCluster(goal.cluster)))
     return admit_steps(run, goal.resources[0], steps) if steps else None
-
-
-def installs(goal: Goal) -> bool:
-    """A run to this goal gives the nodes its cluster.toml."""
-    partial = goal.leaves_installation or goal.only or goal.consents or any(one.to for one in goal.resources)
-    return not (goal.unasked or goal.direction is Direction.DOWN or not goal.cluster or partial)
 
 
 def _refuse_unfit_node(goal: Goal, node: NodeFacts, found: Installation) -> Refused | None:

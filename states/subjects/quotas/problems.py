@@ -32,18 +32,39 @@ class QuotaUse:
 
 
 @frozen
+class DueLimit:
+    """A limit that the kernel does not have yet. `kind`: as in `QuotaUse`."""
+
+    kind: str
+    name: str
+    used_bytes: int
+    old_bytes: int
+    new_bytes: int
+
+
+@frozen
 class MountQuotas:
-    """`file_system`: its type. `is_counted`: the files that are older than the quotas count, too. `has_begun`: they
-    did not before this call. `owners`: what each Unix user stands for that owns the files of a share, by its number."""
+    """`file_system`: its type. `is_counted`: the files that are older than the quotas count, too.
+    `owners`: what each Unix user stands for that owns the files of a share, by its number.
+    Only a comparison with cluster.toml fills the last three. `has_stale_record`: the mount's record calls files counted
+    that are not counted any more."""
 
     mount: str
     file_system: str
     is_enforced: bool = True
     is_counted: bool = False
-    has_begun: bool = False
     uses: tuple[QuotaUse, ...] = ()
     unknown_users: tuple[str, ...] = ()
     owners: Mapping[str, str] = Factory(dict)
+    due_limits: tuple[DueLimit, ...] = ()
+    needs_count: bool = False
+    has_stale_record: bool = False
+
+
+def unread_quotas_problem(mount: str, seen: str) -> Problem:
+    """Return the problem that the quotas of a mount could not be compared with cluster.toml."""
+    what = f"the quotas of {mount} may not hold"
+    return Problem(QUOTAS_OFF, mount, what, " ".join(seen.split()), Advice("to try again", UP))
 
 
 def quota_problems(found: MountQuotas) -> Iterator[Problem]:

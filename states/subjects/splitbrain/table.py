@@ -7,6 +7,7 @@ goes on from what is seen. Once the two sides talk again, the resource's own mac
 from __future__ import annotations
 
 from collections.abc import Callable
+from enum import Enum
 
 from attrs import frozen
 
@@ -481,7 +482,7 @@ TABLE: tuple[Row, ...] = PLANNED + tuple(
 )
 
 MACHINES = {"recovery": (*TABLE, *ON_REQUEST)}
-TRACKED = {Recovery: TABLE}
+TRACKED: dict[type[Enum], tuple[Row, ...]] = {Recovery: TABLE}
 
 
 # -- the goal's cases --------------------------------------------------------------------------------------------------

@@ -41,7 +41,7 @@ class AccountDifferences:
     changed or deleted there. `error`: what the node's tools said when they tried. `exported`: an NFS export through
     which clients reach the list. `untrusted`: a path of the server's own that others than root can change. `open_top`:
     a mount in whose top others than root can rename the server's folder. `went_back`: the list on the replicated disk
-    is older than the node's copy."""
+    is older than the node's copy. `is_behind`: the node should get the list again."""
 
     node: str
     conflicts: tuple[Conflict, ...] = ()
@@ -51,6 +51,7 @@ class AccountDifferences:
     untrusted: str = ""
     open_top: str = ""
     went_back: bool = False
+    is_behind: bool = False
 
 
 def account_problems(found: AccountDifferences) -> list[Problem]:

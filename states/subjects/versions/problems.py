@@ -123,9 +123,7 @@ def full_copy_problem(pool: NamedPool, unmapped_bytes: Mapping[str, int], csums_
     what = f"the thin pool {pool.name} on {pool.node} has no room for a full copy, which also writes the empty blocks"
     seen = f"the copy needs {format_size(needed / 1024)}, and {format_size(pool.use.free_bytes / 1024)} are free"
     sections = " and ".join(f"[resource.{name}]" for name in unmapped_bytes)
-    advice = advise_edit(
-        f'write csums_alg = "{csums_alg}" in {sections}, so that DRBD skips empty blocks', (*UP, "--apply-config")
-    )
+    advice = advise_edit(f'write csums_alg = "{csums_alg}" in {sections}, so that DRBD skips empty blocks', UP)
     return Problem(THIN_POOL_SMALL, pool.node, what, seen, advice)
 
 

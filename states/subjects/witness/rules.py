@@ -37,7 +37,7 @@ def _refuse_round_while_apart(asked: RuleContext) -> Found:
             describe_quorum_fencing_drift(node.side(one.name), one) for one in asked.goal.resources if one.needs_ticket
         )
         if drifted or node.layer("files").state is not Layer.UP:
-            apply = Advice(command=orchestrate_command("up", "--apply-config"))
+            apply = Advice(command=UP)
             return f"DRBD on {name} does not ask the witness yet", apply
         equal = all(side.disk is side.peer_disk is DiskState.UP_TO_DATE for side in sides)
         if asked.step.kind in (OPEN_ROUND, JOIN_ROUND) and not equal:

@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections import Counter
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -35,7 +36,7 @@ class Wanted(NamedTuple):
 
 
 def main(call: str, request: str) -> None:
-    """`call`: "read", "limit", "count" or "recount"."""
+    """`call`: "read", "compare", "limit", "count" or "recount"."""
     wanted = Wanted(**json.loads(request))
     try:
         print(json.dumps({"result": _answer(call, wanted)}))
@@ -47,27 +48,52 @@ def _answer(call: str, wanted: Wanted) -> dict[str, Any]:
     kernel = KernelQuotas.of_mount(wanted.mount)
     is_enforced = kernel.are_enforced
     if call in ("count", "recount"):
-        _forget_what_has_changed(wanted, keeps_count=is_enforced and call == "count")
+        with changing_record(wanted.mount) as record:
+            _forget_what_has_changed(wanted, record, keeps_count=is_enforced and call == "count")
+    answer: dict[str, Any] = {"kind": kernel.kind, "is_enforced": is_enforced}
+    if call == "compare":
+        answer.update(_compare(kernel, wanted))
     if not is_enforced:
-        return {"kind": kernel.kind, "is_enforced": False}
-    before = read_record(wanted.mount)
-    is_complete = before.is_counted and set(before.ready) == set(wanted.folders)
-    if call in ("count", "recount") and _has_limits(wanted) and not is_complete:
+        return answer
+    if call in ("count", "recount") and _needs_count(wanted, read_record(wanted.mount)):
         _count(kernel, wanted)
-    if call != "read":
+    if call not in ("read", "compare"):
         _set_limits(kernel, wanted)
-    return {"kind": kernel.kind, "is_enforced": True, "was_complete": is_complete, **_read(kernel, wanted)}
+    return {**answer, **_read(kernel, wanted)}
+
+
+def _needs_count(wanted: Wanted, record: QuotaRecord) -> bool:
+    return _has_limits(wanted) and not (record.is_counted and set(record.ready) == set(wanted.folders))
+
+
+def _compare(kernel: KernelQuotas, wanted: Wanted) -> dict[str, Any]:
+    """Return what the call "count" would change. Each limit is [KIND, NAME, USED, OLD, NEW]."""
+    record = read_record(wanted.mount)
+    _forget_what_has_changed(wanted, record, keeps_count=kernel.are_enforced)
+    is_stale = record != read_record(wanted.mount)
+    if not kernel.are_enforced:
+        return {"is_stale": is_stale}
+    folders = {uid: path for path, uid in record.owners.items()}
+    limits = _limits_by_uid(wanted, replace(record, ready=list(wanted.folders)))
+    due = [
+        ["share", path, 0, 0, limit] for path, limit in wanted.folders.items() if path not in record.owners and limit
+    ]
+    for uid, limit in limits.items():
+        has = kernel.read(uid)
+        if has.limit != limit:
+            kind, name = ("share", folders[uid]) if uid in folders else ("user", _name_of(uid) or str(uid))
+            due.append([kind, name, has.used, has.limit, limit])
+    return {"is_stale": is_stale, "needs_count": _needs_count(wanted, record), "due": due}
 
 
 def _has_limits(wanted: Wanted) -> bool:
     return bool(wanted.folders or wanted.each_user or wanted.users)
 
 
-def _forget_what_has_changed(wanted: Wanted, *, keeps_count: bool) -> None:
+def _forget_what_has_changed(wanted: Wanted, record: QuotaRecord, *, keeps_count: bool) -> None:
     """Without its quota, a folder gets files of other owners, and the next mount counts nothing."""
-    with changing_record(wanted.mount) as record:
-        record.ready = [path for path in record.ready if path in wanted.folders and keeps_count]
-        record.is_counted = record.is_counted and keeps_count and _has_limits(wanted)
+    record.ready = [path for path in record.ready if path in wanted.folders and keeps_count]
+    record.is_counted = record.is_counted and keeps_count and _has_limits(wanted)
 
 
 def _count(kernel: KernelQuotas, wanted: Wanted) -> None:

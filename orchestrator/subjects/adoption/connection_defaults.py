@@ -1,62 +1,22 @@
-"""Decides by what the nodes have which defaults hold for a pair. Pure.
-
-A default never moves a share, restarts a daemon, or changes who may do what. A pair that runs without it stays so, until
-cluster.toml names the key.
-"""
+"""The defaults of DRBD's connection, which depend on what the nodes have. Pure."""
 
 from __future__ import annotations
 
-import re
 from ipaddress import ip_address, ip_interface
-from pathlib import PurePosixPath
 
 from attrs import evolve
 
 from orchestrator.config import Config
-from orchestrator.config.assumed_default import AssumedDefault, Safeguard
 from orchestrator.config.sections import replication_address
 from orchestrator.drbd.definitions.compare_with_config import KEYS, SECRET, VERIFY_ALG
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.files import render_resource_file
-from orchestrator.subjects.adoption.in_force import NodeInForce, NodesInForce, ResourceInForce, endpoints_of
-from orchestrator.subjects.adoption.validate import without_defaults
-from orchestrator.subjects.exports.section import ONLY_NFS4_LINE, checks_subtree, parse_exports
-from orchestrator.subjects.shares.section import USUAL_ADMINS
-from orchestrator.text.config_syntax_helpers import FENCE_PATH, parse_ini_sections
+from orchestrator.subjects.adoption.in_force import NodesInForce, ResourceInForce, endpoints_of
 from states.model.facts import DrbdGeneration
 from states.model.goal import Refused
 from states.model.remedy import UP, advise_edit
 
 USUAL_VERIFY_ALG = "crc32c"
-
-
-def settle_defaults(config: Config, nodes: NodesInForce) -> Config:
-    """Take back each assumed default that a node runs without."""
-    kept = [one for one in config.assumed if any(_runs_without(config, one, node) for node in nodes.answers.values())]
-    return without_defaults(config, kept)
-
-
-def _runs_without(config: Config, default: AssumedDefault, node: NodeInForce) -> bool:
-    sections = {name.lower(): lines for name, lines in parse_ini_sections(node.shares).items()}
-    match default.safeguard:
-        case Safeguard.COMMON_LOCKS:
-            has_asked = bool(config.samba.name or config.samba.addresses)  # both need ctdb
-            return bool(sections) and "\tclustering = yes" not in node.shares and not has_asked
-        case Safeguard.FOLDER | Safeguard.FOLDER_AND_RIGHTS:
-            served = sections.get(default.name.lower(), {}).get("path", "")
-            return PurePosixPath(served) == PurePosixPath(config.mount_of(config.share[default.name]))
-        case Safeguard.ADMINS:
-            managed = (one for one in sections.values() if "read list" in one and "force group" in one)
-            common = (one for one in managed if not one.get("path", "").endswith("/%u"))
-            return any(USUAL_ADMINS not in re.findall(r'"([^"]+)"', one.get("admin users", "")) for one in common)
-        case Safeguard.FENCING:
-            defined = node.resources.get(default.name)
-            return defined is not None and FENCE_PATH not in defined.options.get(("handlers", "fence-peer"), "")
-        case Safeguard.SUBTREE_CHECK:  # it changes the handles of the files that clients have open
-            folder = PurePosixPath(config.folder_of(config.export[default.name]))
-            return any(path == folder and not checks_subtree(options) for path, options in parse_exports(node.exports))
-        case Safeguard.ONLY_NFS4:
-            return any(parse_exports(node.exports)) and ONLY_NFS4_LINE not in node.nfs_settings
 
 
 def with_connection_defaults(config: Config, nodes: NodesInForce, new_secret: str) -> Config:

@@ -1,5 +1,4 @@
-"""What is wrong in a cluster.toml that earlier releases accepted. Such a file is still read, so that its cluster can be
-looked after."""
+"""Values of cluster.toml that have the right form, and still cannot be meant."""
 
 from __future__ import annotations
 
@@ -15,7 +14,7 @@ VARIABLE = re.compile(r"\$\{[A-Za-z_][A-Za-z0-9_]*(?::?-[^}]*)?\}|\A\$[A-Z_][A-Z
 
 
 def sample_password_problems(config: Config) -> Iterator[str]:
-    """Yield a problem if the backup has a password that a manual has shown."""
+    """Yield a problem if the backup has a password that a manual has shown. Its repository still needs that password."""
     if config.backup.password == SAMPLE_BACKUP_PASSWORD:
         yield (
             "backup.password: this password is a published example. Write one of your own, and give it to an existing "

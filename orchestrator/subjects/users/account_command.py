@@ -72,9 +72,3 @@ def inherited_shares(config: Config, entries: Sequence[str]) -> list[str]:
         f"these shares still list it: {', '.join(shares_naming(config, entry))}"
         for entry in entries
     ]
-
-
-def align_columns(rows: Sequence[tuple[str, ...]]) -> str:
-    """The rows as lines of a table."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)

@@ -12,8 +12,7 @@ from orchestrator.cli.common import confirm_or_abort, wall_clock
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError
 from orchestrator.subjects.users import operations
-from orchestrator.subjects.users.account_commands import (
-    align_columns,
+from orchestrator.subjects.users.account_command import (
     change_warnings,
     exit_code_of,
     inherited_shares,
@@ -24,6 +23,7 @@ from orchestrator.subjects.users.account_commands import (
 from orchestrator.subjects.users.directory import read_directory, refusing
 from orchestrator.subjects.users.user_table import NewUser, UserTable
 from orchestrator.subjects.users.valid_names import SHORTEST_PASSWORD, why_no_new_password
+from orchestrator.text.columns import align_columns
 from states.subjects.users.accounts import Accounts
 
 DISTINCT_LETTERS = "abcdefghkmnpqrstuvwxyz23456789"

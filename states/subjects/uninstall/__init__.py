@@ -1,0 +1,1 @@
+"""Removes all that is ours from the nodes, and keeps the files."""
