@@ -51,16 +51,17 @@ NODE_PROGRAM = Path(commands_on_node.__file__).read_text()
 
 @frozen
 class Size:
-    """`people`: so many users, and as many shares."""
+    """`people`: so many users, and as many shares. `allowance`: the factor of the goals."""
 
     files: int
     people: int
+    allowance: float = 1.0
 
     def __str__(self) -> str:
         return f"{self.files:,} files, {self.people} users and shares"
 
 
-SIZES = {"small": Size(2_000, 5), "large": Size(20_000, 50)}
+SIZES = {"small": Size(2_000, 5), "large": Size(20_000, 50, 1.5)}
 
 
 @frozen
@@ -100,7 +101,7 @@ class Office:
         self.type("orchestrate user add --yes --from users.csv")
         for _ in range(self.size.people, size.people):
             self.add_share()
-        self.type("orchestrate up --apply-config")
+        self.type("orchestrate up")
         self.on_node(node := serving(self.pair), "write", TOP, self.size.files, size.files, 1)
         for number in range(DAYS):
             self.on_node(node, "write", TOP, number, size.files, 199)
@@ -150,6 +151,9 @@ class Office:
             self.pair, lambda node: self.on_node(node, "write", "/mnt/files", int(node == N2), self.size.files, 100)
         )
 
+    def wait_for_verdict(self) -> None:
+        until(lambda: "The supervisors saw this" in self.type("orchestrate status"), "the supervisors have a verdict")
+
     def wait_for_rest(self) -> None:
         """A command can leave work behind, such as a supervisor that starts. That must not count for the next one."""
         until(lambda: all(map(_is_idle, self.pair.both(READ_PROCESSOR_TWICE).values())), "the nodes are at rest")
@@ -181,14 +185,14 @@ def _processor_seconds() -> float:
 @frozen
 class Row:
     """`line`: what is typed; NUMBER is a new one each time. `shows`: a part of the output, which proves that the work was
-    done. `goal_seconds`: 0 for none."""
+    done. `goal`: how many times a bare login it may take; 0 for none."""
 
     name: str
     line: str
     shows: str
     codes: tuple[int, ...] = (0,)
     prepare: Callable[[Office], None] = lambda _: None
-    goal_seconds: float = 0.0
+    goal: float = 0.0
     most_runs: int = MOST_RUNS
 
     def run(self, office: Office) -> float:
@@ -219,22 +223,38 @@ class PageRow(Row):
         return float(office.on_node(next(node for node, said in listeners.items() if said), "open_page"))
 
 
+@frozen
+class LoginRow(Row):
+    """A new Python logs in to both nodes with asyncssh, and runs `true`."""
+
+    def run(self, office: Office) -> float:
+        began = time.monotonic()
+        subprocess.run([sys.executable, "-c", self.line], env={"HOME": str(office.pair.folder)}, check=True)
+        return time.monotonic() - began
+
+
+LOG_IN = """import asyncio, asyncssh
+async def log_in(host):
+    async with asyncssh.connect(host, username="root") as connection:
+        await connection.run("true", check=True)
+async def main():
+    await asyncio.gather(log_in("10.99.0.11"), log_in("10.99.0.12"))
+asyncio.run(main())"""
+BARE_LOGIN = LoginRow("a bare login", LOG_IN, "")
 DOCUMENT = shlex.quote(f"files/{path_of(199)}")
 ROWS = (
     Row("--help", "orchestrate --help", "Every day"),
     Row("status --help", "orchestrate status --help", "--plugin"),
-    Row("status", "orchestrate status", "Files are served", goal_seconds=1.5),
-    Row("status --plugin", "orchestrate status --plugin", "served", (0, 1)),
+    Row("status", "orchestrate status", "The supervisors saw this", prepare=Office.wait_for_verdict, goal=2),
+    Row("status --plugin", "orchestrate status --plugin", "served", (0, 1), Office.wait_for_verdict, goal=2),
     PageRow("the page", "", ""),
-    Row("check", "orchestrate check", "", (0, 10)),
-    Row("clients", "orchestrate clients", "user4", goal_seconds=1.5),
+    Row("check", "orchestrate check", "", (0, 10), goal=12),
+    Row("clients", "orchestrate clients", "user4", goal=2),
     Row("audit PATH", f"orchestrate audit {DOCUMENT}", "user4"),
     Row("room", "orchestrate room", "files/Jahr 20"),
     Row("user add", "echo any-word | orchestrate user add --password-stdin newNUMBER", "new", most_runs=1),
-    Row("up, nothing to do", "orchestrate up", "Files are served"),
-    Row(
-        "up, one new share", "orchestrate up --apply-config", "Files are served", prepare=Office.add_share, most_runs=1
-    ),
+    Row("up, nothing to do", "orchestrate up", "Files are served", goal=8),
+    Row("up, one new share", "orchestrate up", "is new.", prepare=Office.add_share, goal=20, most_runs=1),
     Row("versions list", "orchestrate versions list", N2),
     Row("versions list PATH", f"orchestrate versions list {DOCUMENT}", "now"),
     Row("versions take", "orchestrate versions take", "", most_runs=1),
@@ -272,13 +292,19 @@ def new_office(folder: Path, layout: str, checkout: Path) -> Iterator[Office]:
         yield office
 
 
+def logins(column: dict[str, Cost], name: str) -> float:
+    return column[name].seconds / column[BARE_LOGIN.name].seconds
+
+
 def cost_table(layout: str, costs: dict[Size, dict[str, Cost]]) -> str:
-    def cell(cost: Cost | None) -> str:
-        return "" if cost is None else f"{cost.seconds:.1f} ({cost.processor_seconds:.1f}, {cost.processes:.0f})"
+    def cell(column: dict[str, Cost], name: str) -> str:
+        if (cost := column.get(name)) is None:
+            return ""
+        return f"{cost.seconds:.1f} ({logins(column, name):.1f}, {cost.processor_seconds:.1f}, {cost.processes:.0f})"
 
     names = dict.fromkeys(name for column in costs.values() for name in column)
-    head = [f"{layout}: s (processor s here, processes on the nodes)", *map(str, costs)]
-    return table(head, *([name, *(cell(column.get(name)) for column in costs.values())] for name in names))
+    head = [f"{layout}: s (bare logins, processor s here, processes on the nodes)", *map(str, costs)]
+    return table(head, *([name, *(cell(column, name) for column in costs.values())] for name in names))
 
 
 @click.command()
@@ -312,7 +338,7 @@ def main(layout: str, checkout: Path, words: tuple[str, ...], sizes: tuple[str, 
             progress.now(f"making {size}")
             office.grow_to(size)
             with office.users_at_work(day.ADDRESSES[layout]):
-                for row in (row for row in rows if row is not SPLIT_BRAIN):
+                for row in (BARE_LOGIN, *(row for row in rows if row is not SPLIT_BRAIN)):
                     progress.now(f"{size}: {row.name}")
                     column[row.name] = row.measure(office)
                     click.echo(f"{size}: {row.name}: {column[row.name].seconds:.1f} s", err=True)
@@ -320,9 +346,14 @@ def main(layout: str, checkout: Path, words: tuple[str, ...], sizes: tuple[str, 
             progress.now(SPLIT_BRAIN.name)
             costs[office.size][SPLIT_BRAIN.name] = SPLIT_BRAIN.measure(office)
     click.echo(cost_table(layout, costs))
-    goals = [row for row in rows if row.goal_seconds]
-    if missed := [row for row in goals if any(one[row.name].seconds > row.goal_seconds for one in costs.values())]:
-        raise click.ClickException(", ".join(f"{row.name} takes more than {row.goal_seconds} s" for row in missed))
+    missed = [
+        f"{size}: {row.name} takes more than {row.goal * size.allowance:g} bare logins"
+        for size, column in costs.items()
+        for row in rows
+        if row.goal and logins(column, row.name) > row.goal * size.allowance
+    ]
+    if missed:
+        raise click.ClickException("; ".join(missed))
 
 
 if __name__ == "__main__":
