@@ -6,6 +6,8 @@ import json
 from collections.abc import Callable
 from typing import Any
 
+from attrs import evolve
+
 from orchestrator.config import Config
 from orchestrator.config.stack_sections import lvm_size_in_bytes
 from orchestrator.node_call import call_node, output_of
@@ -71,22 +73,26 @@ def _bytes(size: str) -> int:
 
 
 def _parse(mount: str, shares: dict[str, str], said: dict[str, Any]) -> MountQuotas:
-    if not said["is_enforced"]:
-        return MountQuotas(mount, said["kind"], is_enforced=False, has_stale_record=said.get("is_stale", False))
-    folders = said["folders"]
-    uses = [QuotaUse("share", name, *folders[path]) for path, name in shares.items() if path in folders]
-    uses += [QuotaUse("user", name, *one) for name, one in sorted(said["users"].items())]
-    return MountQuotas(
+    compared = MountQuotas(
         mount,
         said["kind"],
-        is_counted=said["is_counted"] and shares.keys() <= folders.keys(),
-        uses=tuple(uses),
-        unknown_users=tuple(said["unknown_users"]),
-        owners={uid: f"share {shares.get(path, path)}" for uid, path in said["owners"].items()},
+        is_enforced=said["is_enforced"],
         due_limits=tuple(
             DueLimit(kind, shares.get(name, name) if kind == "share" else name, *sizes)
             for kind, name, *sizes in said.get("due", ())
         ),
         needs_count=said.get("needs_count", False),
         has_stale_record=said.get("is_stale", False),
+    )
+    if not compared.is_enforced:
+        return compared
+    folders = said["folders"]
+    uses = [QuotaUse("share", name, *folders[path]) for path, name in shares.items() if path in folders]
+    uses += [QuotaUse("user", name, *one) for name, one in sorted(said["users"].items())]
+    return evolve(
+        compared,
+        is_counted=said["is_counted"] and shares.keys() <= folders.keys(),
+        uses=tuple(uses),
+        unknown_users=tuple(said["unknown_users"]),
+        owners={uid: f"share {shares.get(path, path)}" for uid, path in said["owners"].items()},
     )

@@ -25,7 +25,7 @@ def describe_quota_changes(found: MountQuotas) -> Iterator[Change]:
         else:
             yield from (_describe(f"the user {one.name}", [one]) for one in alike)
     if found.needs_count:
-        yield Change(f"The files of {found.mount} are counted for its quotas, while clients work.")
+        yield Change(f"The file system {found.mount} is counted for its quotas, while clients work.")
 
 
 def _describe(whose: str, alike: list[DueLimit]) -> Change:

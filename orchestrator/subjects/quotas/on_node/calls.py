@@ -72,7 +72,14 @@ def _compare(kernel: KernelQuotas, wanted: Wanted) -> dict[str, Any]:
     _forget_what_has_changed(wanted, record, keeps_count=kernel.are_enforced)
     is_stale = record != read_record(wanted.mount)
     if not kernel.are_enforced:
-        return {"is_stale": is_stale}
+        first = [["share", path, 0, 0, limit] for path, limit in wanted.folders.items()]
+        first += [
+            ["user", _name_of(uid), 0, 0, limit]
+            for uid, limit in _limits_by_uid(wanted, record).items()
+            if uid not in SHARE_OWNERS
+        ]
+        is_due = kernel.kind == "gfs2" and _has_limits(wanted)  # `up` remounts it. Any other one waits for a move
+        return {"is_stale": is_stale, "needs_count": is_due, "due": [one for one in first if one[-1] and is_due]}
     folders = {uid: path for path, uid in record.owners.items()}
     limits = _limits_by_uid(wanted, replace(record, ready=list(wanted.folders)))
     due = [
