@@ -9,6 +9,7 @@ from orchestrator.config import Config
 from orchestrator.subjects.samba.share_lines import share_lines
 from orchestrator.text.config_syntax_helpers import ini_section
 from orchestrator.text.node_parts import PLACES
+from orchestrator.text.node_records import STATE
 
 FORMER_SHARES = "/etc/samba/former-shares.conf"
 NEEDS_OUR_PROGRAMS = re.compile(
@@ -46,6 +47,7 @@ def describe_uninstalling(config: Config) -> list[str]:
     lines += ["All files stay on both disks, with their owners and rights. So do DRBD's resources."]
     lines += [f"The shares are written to {FORMER_SHARES}. Their users need new passwords."] * bool(config.share)
     lines += [f"The audit log stays in {PLACES['AUDIT_FOLDER']}."] * (config.versions is not None)
+    lines += [f"The supervisors' journal and history stay in {STATE}."] * config.supervise.on_nodes
     return lines
 
 
@@ -57,7 +59,10 @@ def commands_to_mount(config: Config, node: str) -> list[str]:
     """Return what root types on one node to reach the files, after `drbdadm up all` on both."""
     lines = [f"drbdadm primary {name}" for name in config.resource]
     for group in dict.fromkeys(config.lvm_group_and_volume(name)[0] for name in config.filesystem):
-        lines += [f"vgchange --yes --lock-type none --lockopt force {group}", f"vgchange -ay {group}"]
+        lines += [
+            f"vgchange --yes --config global/use_lvmlockd=1 --lock-type none --lockopt force {group}",
+            f"vgchange -ay {group}",
+        ]
     for name, section in config.filesystem.items():
         lines.append(f"mount -t gfs2 -o lockproto=lock_nolock,acl {config.lvm_device(name)} {section.mount}")
     for service in (one for one in config.service.values() if one.mount):

@@ -18,7 +18,7 @@ from orchestrator.subjects.uninstall.afterwards import FORMER_SHARES, render_for
 from orchestrator.subjects.up_down.down import take_down
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.text.node_parts import NODE_PARTS, PLACES
-from orchestrator.text.node_records import RECORD_PATHS, RUN
+from orchestrator.text.node_records import RECORD_PATHS, RUN, STATE
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.distributions import DISCOVERY_UNITS
 from states.model.goal import RefusalKind, Refused
@@ -41,6 +41,7 @@ SCRIPT = "\n".join(
 )
 STAYING = ("AUDIT_FOLDER", "PROGRAM_LINK", "PROGRAM_FOLDER", "ACCOUNT_HOME", "ACCOUNT_SUDO_RULE")
 """The first one is the owner's. `remove_supervisor` sees to the others, because they may be in use or not ours."""
+LEFT_BY_PROGRAMS = (f"{STATE}/destructive.lock", "/var/lib/ctdb/*/*orchestrate.tdb*")
 NAME_IN_PLACE = re.compile(r"UNIT|NUMBER|ADDRESS|KIND-TIME")
 WHAT = "remove orchestrate from the nodes"
 
@@ -99,5 +100,5 @@ def _calls(config: Config, node: str) -> Iterator[Call]:
     paths = [NAME_IN_PLACE.sub("*", one.place) for one in parts if one.place.startswith("/")]
     beside = [f"{one}.before" for one in (*paths, f"/etc/systemd/system/{PLACES['NFS_STATE_UNIT']}.service")]
     records = (pattern for path in RECORD_PATHS.values() for pattern in (path, f"{path}.*"))
-    yield "remove_paths", *paths, *beside, *records, RUN
+    yield "remove_paths", *paths, *beside, *records, RUN, *LEFT_BY_PROGRAMS
     yield "remove_sudo_rule", config.ssh.user
