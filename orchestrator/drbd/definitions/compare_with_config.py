@@ -168,9 +168,12 @@ def _compare_with_wanted(
     written = _is_written_by_orchestrate(mine, told) and not as_found
     # the file alone, because the dump also has the options of `common`
     if written and (own := next((one for one in parse_definitions(told.file) if one.name == mine.name), None)):
-        ours = with_tuning_of_own_file(ours, own, edited=not is_unchanged(told.file))
+        ours = with_tuning_of_own_file(ours, own, edited=(edited := not is_unchanged(told.file)))
         left = (option for option, key in LEFT_TO_THE_NODES.items() if key not in given and option in own.options)
         ours = evolve(ours, options={option: own.options[option] for option in left} | ours.options)
+        if edited:  # a person's pace of a resync stays, because it can cost no data
+            paces = (option for option, key in KEYS.items() if key.startswith("resync.") and key not in given)
+            ours = evolve(ours, options=ours.options | {one: own.options[one] for one in paces if one in own.options})
     named = {option for option in ours.options if written or KEYS.get(option, "") in given or option not in KEYS}
     if ours.options.get(TWO_PRIMARIES) == "yes":
         named.add(("net", "protocol"))  # two Primaries need C
