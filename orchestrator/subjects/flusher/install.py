@@ -98,12 +98,18 @@ async def look_at_flushers(question: Question) -> Answer:
         return Answer(
             differences=(Difference.of(one, PartState.UNWANTED, f"{one} loses the flusher.") for one in lines)
         )
-    words = "{} gets this release's flusher, which makes Samba wait until a change is on the disks.".format
+
+    def difference(node: str, state: PartState) -> Difference:
+        does = "starts its" if state is PartState.STOPPED else "gets this release's"
+        return Difference.of(
+            node, state, f"{node} {does} flusher, which makes Samba wait until a change is on the disks."
+        )
+
     states = {node: [STATES[one] for one in said if one in STATES] for node, said in lines.items()}
     return Answer(
         (one for node, said in lines.items() for one in flusher_problems(config, node, said)),
         silent,
-        differences=(Difference.of(node, found[0], words(node)) for node, found in states.items() if found),
+        differences=(difference(node, found[0]) for node, found in states.items() if found),
     )
 
 

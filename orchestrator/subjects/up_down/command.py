@@ -130,7 +130,7 @@ def up(
     more: dict[str, Any] = {"changes": [one.words for one in changes]} if changes else {}
     more |= {"dns_records": records} if (records := [asdict(one) for one in dns_records(config)]) else {}
     if changes and not (as_json or quiet or read.is_new_pair or _is_verbose()):
-        _print_changes(config, outcome, changes)
+        _print_changes(config, outcome, changes, introduction.tasks)
     else:
         print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet, introduction=introduction, more=more)
     return 0
@@ -152,14 +152,20 @@ def _is_verbose() -> bool:
     return bool(click.get_current_context().meta.get(VERBOSE))
 
 
-def _print_changes(config: Config, outcome: RunOutcome, changes: Sequence[Change]) -> None:
-    """Print what has changed, and then only what is wrong."""
+def _print_changes(config: Config, outcome: RunOutcome, changes: Sequence[Change], tasks: list[str]) -> None:
+    """Print what has changed, and then only what is wrong or left to do."""
     for warning in outcome.reached.warnings:
         print_wrapped(make_console(sys.stderr), f"warning: {warning}")
     print_changes(changes, sys.stdout)
-    goal = config.build_goal(Direction.UP)
-    if summarize_serving(goal, outcome.facts).answer is not ServingState.YES or next_step(goal, outcome.facts):
-        print_status_and_next_step(config, outcome.facts, sys.stdout, only_wrong=bool(config.above_drbd))
+    goal, facts = config.build_goal(Direction.UP), outcome.facts
+    is_served = summarize_serving(goal, facts).answer is ServingState.YES
+    if tasks or not is_served or next_step(goal, facts) or _has_problems(facts):
+        print_status_and_next_step(config, facts, sys.stdout, only_wrong=bool(config.above_drbd), between=tasks)
+
+
+def _has_problems(facts: ClusterFacts) -> bool:
+    problems = (*rehearsal_problems(facts), *interrupted_restore_problems(facts))
+    return bool(problems) or failed_check_advice(facts) is not None
 
 
 @frozen
@@ -273,8 +279,7 @@ def print_run_outcome(
         print_wrapped(make_console(sys.stderr), f"warning: {warning}")
     if quiet:
         return
-    problems = (*rehearsal_problems(facts), *interrupted_restore_problems(facts))
-    if not sent and not copying and not problems and failed_check_advice(facts) is None:
+    if not sent and not copying and not _has_problems(facts):
         click.echo(f"Nothing to do: everything {'runs' if reached.warnings else 'is as it should be'}.")
     brief = bool(config.service or config.samba.addresses)
     has_stack = bool(config.above_drbd) and not config.cluster.uses_cman

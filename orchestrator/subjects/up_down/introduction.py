@@ -13,6 +13,7 @@ from orchestrator.subjects.backup.sheet import lines_for_first_backup
 from orchestrator.subjects.shares.addresses import dns_lines, share_address_lines
 from states.model.facts import ClusterFacts
 
+SHARES = "the shares"
 PAIR = "the pair"
 """The topic that has no lines of its own. It stands for the status of a healthy pair."""
 
@@ -27,12 +28,17 @@ class Introduction:
     def of_pair(cls, config: Config, facts: ClusterFacts) -> Introduction:
         """Return the introduction with every topic."""
         shares, dns, backup = share_address_lines(config), dns_lines(config), lines_for_first_backup(config, facts)
-        return cls({PAIR: [], "the shares": shares, "the DNS records": dns, "the first backup": backup})
+        return cls({PAIR: [], SHARES: shares, "the DNS records": dns, "the first backup": backup})
 
     @property
     def lines(self) -> list[str]:
         """The lines of all topics."""
         return [line for lines in self.topics.values() for line in lines]
+
+    @property
+    def tasks(self) -> list[str]:
+        """The lines that ask the owner to do something."""
+        return [line for name, lines in self.topics.items() if name != SHARES for line in lines]
 
     @property
     def is_first(self) -> bool:
