@@ -67,7 +67,7 @@ MACHINES: Tables = {
     "addresses": addresses.TABLE,
     "node": node.TABLE,
 }
-LISTS = frozenset({"record", "preparation", "request"})
+LISTS = frozenset({"record", "preparation", "request", "kept-part"})
 """These are lists of steps: a planner names the state and takes its row, and nothing depends on where the row leads."""
 MACHINE_OF_ROW: dict[Row, str] = {row: name for name, table in MACHINES.items() for row in table}
 STEP_KINDS = {row.step.value: row.step for row in MACHINE_OF_ROW if row.step is not None}

@@ -265,7 +265,7 @@ def test_nine_takes_a_name_without_its_domain_and_in_capitals(tmp_path: Path, na
 @pytest.mark.parametrize(("as_found", "state"), [(True, Layer.UP), (False, Layer.FAILED)])
 def test_a_file_of_ours_stays_as_it_is_once_cluster_toml_leaves_it_to_the_nodes(tmp_path, as_found, state):
     wanted = render_resource_file(configured(tmp_path, ONE), "r0", DrbdGeneration.V84)
-    there = wanted.replace("c-plan-ahead 20", "c-plan-ahead 0")
+    there = wanted.replace("after-sb-0pri disconnect", "after-sb-0pri discard-zero-changes")
     assert (
         compare_definition(
             "fs1", "r0", DefinitionTexts(there, "", there, {}), wanted, frozenset(), as_found=as_found

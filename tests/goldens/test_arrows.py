@@ -17,6 +17,7 @@ from attrs import evolve
 
 from fixtures.situations import situations
 from states.machines.all_tables import JOBS, MACHINES
+from states.machines.kept_part import Difference, step_for_part
 from states.model import state_table
 from states.planning.plan import build_plan
 from states.subjects.preparation.plan import plan_preparation
@@ -35,6 +36,7 @@ TESTS_OF_COMMANDS = {
 
 OF_PREPARATION = [name for name in ARROWS if name.startswith("preparation:")]
 OF_ADDRESSES = [name for name in ARROWS if name.startswith("addresses:")]
+OF_PARTS = [name for name in ARROWS if name.startswith("kept-part:")]
 OF_JOBS = [name for name in ARROWS if name.partition(":")[0] in (*JOBS, "request")]
 """tests/jobs holds each one against its target."""
 
@@ -84,7 +86,8 @@ def test_each_arrow_has_a_name_of_its_own():
 
 
 @pytest.mark.parametrize(
-    "arrow", [name for name in ARROWS if name not in (*TESTS_OF_COMMANDS, *OF_PREPARATION, *OF_ADDRESSES, *OF_JOBS)]
+    "arrow",
+    [name for name in ARROWS if name not in (*TESTS_OF_COMMANDS, *OF_PREPARATION, *OF_ADDRESSES, *OF_JOBS, *OF_PARTS)],
 )
 def test_a_plan_changes_if_the_arrow_is_wrong(arrow):
     row = ARROWS[arrow]
@@ -121,6 +124,14 @@ def test_the_plan_for_blank_servers_changes_if_the_arrow_is_wrong(arrow):
     before = behaviour(plan_preparation(servers, "r0"))
     with spoilt(ARROWS[arrow]):
         assert behaviour(plan_preparation(servers, "r0")) != before
+
+
+@pytest.mark.parametrize("arrow", OF_PARTS)
+def test_a_part_gets_no_step_if_the_arrow_is_wrong(arrow):
+    difference = Difference("a", ARROWS[arrow].source, ())
+    assert step_for_part("flusher", difference, "r0").row is ARROWS[arrow]
+    with spoilt(ARROWS[arrow]), pytest.raises(ValueError, match="needs no step"):
+        step_for_part("flusher", difference, "r0")
 
 
 @pytest.mark.parametrize("arrow", TESTS_OF_COMMANDS)

@@ -50,6 +50,8 @@ STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["addresses"]}  # tests/ctdb
 RULES_NEVER_REFUSED |= {"addresses-to-a-server"}
 STEPS_NEVER_PLANNED |= {row.step for name in (*JOBS, "request") for row in MACHINES[name] if row.step}  # tests/jobs
 RULES_NEVER_REFUSED |= {rule.name for rule in jobs.RULES}
+STEPS_NEVER_PLANNED |= {row.step for row in MACHINES["kept-part"]}  # tests/states/test_kept_parts.py, with their rules
+RULES_NEVER_REFUSED |= {"consent-to-loss", "mount-answers"}
 VERDICTS_NEVER_MET = {HandshakeVerdict.REVERTED}  # only --discard-my-data reverts, and nothing of ours says it
 FROM_EVERYWHERE = {(way, state) for way in Direction for state in Resource}
 

@@ -18,6 +18,7 @@ from orchestrator.run.journal import Journal
 from orchestrator.subjects.witness.driver import witness_facts
 from orchestrator.supervisor.listeners.alerts import load_alert_state
 from states.model.facts import DrbdGeneration
+from states.model.state_enums import Layer
 from states.model.verify_record import parse_verify_record
 from tests.installation.kit_support import stored_files
 from tests.installation.reworded_support import with_plain_names
@@ -91,10 +92,10 @@ def test_the_file_of_a_nodes_supervisor_loads(node, tmp_path):
 
 
 @pytest.mark.parametrize("node", NODES)
-def test_the_definition_that_it_wrote_only_lacks_a_faster_resync(node):
+def test_the_definition_that_it_wrote_needs_no_change(node):
     config, told = load(STORED / "cluster.toml"), on_node(node, "etc/drbd.d/r0.res")
     wanted = render_resource_file(config, "r0", DrbdGeneration.V84)
     found = compare_definition(
         node, "r0", DefinitionTexts(told, "", told, {}), wanted, config.given["r0"], frozenset("0")
     )
-    assert [one.needs_consent for one in found.defined.changes] == [False, False], found.defined.detail
+    assert found.defined.state is Layer.UP, found.defined.detail

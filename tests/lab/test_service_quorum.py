@@ -53,8 +53,8 @@ def test_a_tie_breaker_is_added_and_removed_while_a_client_writes(drbd_9, tmp_pa
         assert [set(three.peers(node).values()) for node in ALL] == [{"Connected"}] * 3
         assert all("majority" in said for said in pair.both("drbdsetup show").values())
         pair.changes = dict(without)
-        assert "--apply-config" in pair.up(code=3).err
-        pair.up("--apply-config")
+        assert "orchestrate up --yes" in pair.up(code=3).err
+        pair.up("--yes")
         assert [list(three.peers(node)) for node in (N1, N2)] == [[N2], [N1]]
         assert not any("quorum" in said.replace("on-no-quorum", "") for said in pair.both("drbdsetup show").values())
         three.do(N3, "drbdadm down r0")

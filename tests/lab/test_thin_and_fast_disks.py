@@ -40,8 +40,8 @@ def assert_kernels_have(pair, **wanted):
 def test_settings_reach_the_running_kernels_and_leave_with_their_keys(thin):
     thin.resource(*USUAL, *TUNED, "disk_flushes = false", "md_flushes = false")
     thin.changes["max_buffers = 8000"] = 'max_buffers = 80000\nrs_discard_granularity = "4K"'
-    assert "--apply-config" in thin.up(code=3).err
-    thin.up("--apply-config")
+    assert "orchestrate up --yes" in thin.up(code=3).err
+    thin.up("--yes")
     assert_kernels_have(thin, al_extents="6433", max_epoch_size="20000", sndbuf_size="10485760", disk_flushes="no")
     assert thin.run("plan").code == 0
     thin.resource(*USUAL)

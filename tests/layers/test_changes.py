@@ -161,7 +161,7 @@ def kept(folder, old, new):
     [
         ("[share.old]", '[share."Büro 2"]', {"Büro 2": "old"}),
         ("[share.old]", '[share.new]\npath = "new"\n', None),
-        ('[share.old]  # of 2019\nwrite = ["@staff"]', '[share.public]\nwrite = ["*"]', None),
+        ('[share.old]  # of 2019\nwrite = ["@staff"]', '[share.common]\nwrite = ["*"]', None),
         ("[export", '[share.new]\nwrite = ["@staff"]\n[export', None),
     ],
     ids=["renamed", "another folder is asked for", "other people", "the old share stays"],

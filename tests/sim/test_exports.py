@@ -25,8 +25,7 @@ def exporting(*names):
 def test_a_change_a_move_and_the_end_of_the_last_export():
     async def act(scene):
         scene.world.config, since = exporting("backup", "new"), len(scene.stack.log)
-        assert (await scene.up()).code == 3
-        assert (await scene.operator.run(apply_config=True)).code == 0
+        assert (await scene.up()).code == 0
         assert on(scene, ONE, since) == ["exportfs -r"]
         assert all("/srv/files/new " in machine.files.read(EXPORTS) for machine in scene.world.machines)
 

@@ -62,7 +62,7 @@ def test_a_node_is_stopped_and_started_without_a_table(tmp_path, layout):
     on_one_machine(tmp_path, layout, act)
 
 
-def test_the_way_to_the_shares_is_told_again_only_if_it_has_changed(tmp_path):
+def test_the_way_to_the_shares_is_told_only_once(tmp_path):
     async def act(terminal, typed):
         def change(**shares):
             terminal.config = terminal.world.config = evolve(terminal.config, share=file_server_config(**shares).share)
@@ -78,7 +78,7 @@ def test_the_way_to_the_shares_is_told_again_only_if_it_has_changed(tmp_path):
         assert not has(second, "Nothing to do")
         change(plans=ShareSection(write=["anna"]))
         renamed = await typed("up", "--apply-config")
-        assert has(renamed, f"smb://{ADDRESS}/plans")
+        assert (has(renamed, "The share plans is new."), has(renamed, "smb://")) == (True, False)
         assert not has(renamed, " IN  A ")
         assert has(await typed("up", "--verbose"), " IN  A ")
 

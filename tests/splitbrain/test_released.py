@@ -27,6 +27,7 @@ from orchestrator.subjects.splitbrain.manifest import DamagedArchiveError
 from orchestrator.subjects.splitbrain.report import archive_folder_name, unreported_recovery
 from states.model.consent import RecoveryRecord
 from states.model.facts import DrbdGeneration
+from states.model.state_enums import Layer
 from tests.splitbrain.released_support import typed
 
 STORED = Path(__file__).parent / "released"
@@ -116,13 +117,13 @@ def test_a_nodes_record_of_a_recovery_is_read(node):
 
 @pytest.mark.parametrize("node", ["linux-nas01", "linux-nas02"])
 def test_cluster_toml_means_what_it_meant(node):
-    """The definitions that release wrote on the nodes only lack a faster resync."""
+    """The definitions that release wrote on the nodes need no change."""
     config = load(STORED / "cluster.toml")
     for name in ("r0", "r1"):
         told = on_node(node, f"etc/drbd.d/{name}.res")
         wanted, given = render_resource_file(config, name, DrbdGeneration.V84), config.given[name]
         found = compare_definition(node, name, DefinitionTexts(told, "", told, {}), wanted, given)
-        assert [(one.needs_consent, "c-max-rate" in one.words) for one in found.defined.changes] == [(False, True)]
+        assert found.defined.state is Layer.UP, (name, found.defined.detail)
 
 
 # -- what a newer release stored is refused, and not changed -----------------------------------------------------------

@@ -21,6 +21,7 @@ from orchestrator.subjects.splitbrain.archives_command import splitbrain
 from orchestrator.supervisor.listeners.alerts import load_alert_state
 from states.model.consent import RecoveryRecord
 from states.model.facts import DrbdGeneration
+from states.model.state_enums import Layer
 from tests.splitbrain.released_support import typed
 
 STORED = Path(__file__).parent / "released_volumes"
@@ -94,7 +95,7 @@ def test_a_nodes_record_of_the_recovery_is_read(node):
 
 @pytest.mark.parametrize("node", NODES)
 @pytest.mark.parametrize(("name", "volumes"), [("r0", {"0", "1"}), ("r1", {"0"})])
-def test_the_definitions_that_it_wrote_only_lack_a_faster_resync(node, name, volumes):
+def test_the_definitions_that_it_wrote_need_no_change(node, name, volumes):
     config, told = load(STORED / "cluster.toml"), on_node(node, f"etc/drbd.d/{name}.res")
     found = compare_definition(
         node,
@@ -104,5 +105,4 @@ def test_the_definitions_that_it_wrote_only_lack_a_faster_resync(node, name, vol
         config.given[name],
         frozenset(volumes),
     )
-    changes = [(one.needs_consent, re.search("max-buffers|c-max-rate", one.words)[0]) for one in found.defined.changes]
-    assert changes == [(False, "max-buffers"), (False, "c-max-rate")]
+    assert found.defined.state is Layer.UP, found.defined.detail

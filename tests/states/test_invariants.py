@@ -327,7 +327,7 @@ REFUSES: tuple[tuple[str, ClusterFacts, StepKind, str, str, str], ...] = (
         Action.VERIFY,
         ONE,
         f"verify-alg is not set on {ONE}",
-        "up --apply-config",
+        "then: orchestrate up",
     ),
     (
         "verify-at-rest",
@@ -560,6 +560,7 @@ def test_every_rule_is_asked_about_here() -> None:
     elsewhere |= {rule.name for rule in witness_rules.RULES}  # tests/witness/test_decisions.py
     elsewhere |= {rule.name for rule in size_rules.RULES}  # tests/sim/test_routine_work.py
     elsewhere |= {rule.name for rule in upgrade_rules.RULES}  # tests/sim/test_drbd_9_upgrade.py
+    elsewhere |= {"consent-to-loss", "mount-answers"}  # tests/states/test_kept_parts.py
     assert {name for name, *_ in PASSES} | elsewhere == set(RULES)
 
 

@@ -12,7 +12,7 @@ from attrs import evolve
 
 from fixtures.situations import HERE, ONE, OTHER, load, situations
 from orchestrator.advice_output import COMMANDS_WITH_CONFIG, add_config_flag_to_commands, advice_to_json
-from orchestrator.cli import COMMANDS, main, status
+from orchestrator.cli import COMMANDS, main, status_report
 from orchestrator.render import print_status_and_next_step
 from states.health.serving_summary import ServingState, summarize_serving
 from states.model.facts import ClusterFacts, NodeFacts
@@ -155,14 +155,14 @@ def test_after_status_with_nodes_a_repair_begins_with_init(file, tmp_path):
     config = loaded(tmp_path, SERVICE)
     facts = ClusterFacts(tuple(NodeFacts(name, Node.UNREACHABLE) for name in config.node_names))
     Path("cluster.toml").unlink(missing_ok=True)
-    assert status.status_to_json(config, facts, {}, ("fs1", "fs2"))["advice"]["argv"] == [
+    assert status_report.status_to_json(config, facts, {}, ("fs1", "fs2"))["advice"]["argv"] == [
         "orchestrate",
         "init",
         "fs1",
         "fs2",
     ]
     Path("cluster.toml").touch()
-    assert status.status_to_json(config, facts, {}, ("fs1",))["advice"]["argv"] == [
+    assert status_report.status_to_json(config, facts, {}, ("fs1",))["advice"]["argv"] == [
         "orchestrate",
         "-c",
         "cluster-1.toml",
@@ -222,7 +222,7 @@ def test_a_take_over_is_promised_only_while_a_supervisor_watches(tmp_path):
             ),
         )
 
-    assert promise in watched(status.config_digest(config))
+    assert promise in watched(status_report.config_digest(config))
     assert promise not in watched("another")
     assert promise not in drawn(config, facts)
 
@@ -232,6 +232,6 @@ def test_an_old_verify_does_not_vouch_for_copies_that_are_apart(tmp_path):
     facts, same = facts_of(config), VerifyResult("r0", 0.0, ONE, 0)
     alone = ConnectionState.STAND_ALONE
     apart = ClusterFacts(tuple(node.with_side("r0", node.side("r0").changed(connection=alone)) for node in facts.nodes))
-    assert status.is_verify_result_current(same, config, facts)
-    assert not status.is_verify_result_current(same, config, apart)
-    assert status.is_verify_result_current(evolve(same, blocks=1), config, apart)
+    assert status_report.is_verify_result_current(same, config, facts)
+    assert not status_report.is_verify_result_current(same, config, apart)
+    assert status_report.is_verify_result_current(evolve(same, blocks=1), config, apart)

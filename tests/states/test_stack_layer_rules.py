@@ -306,6 +306,7 @@ REFUSES: tuple[tuple[str, str, Any, Step, str, str], ...] = (
 def test_every_rule_is_asked_about_here() -> None:
     elsewhere = {"nobody-asked", "no-mount-over-files"}  # below, and tests/sim/test_as_found.py
     elsewhere |= {"addresses-to-a-server"}  # tests/ctdb/test_move.py
+    elsewhere |= {"consent-to-loss"}  # tests/sim/test_defaults.py
     assert {name for name, *_ in REFUSES} | elsewhere == {rule.name for rule in LAYER_RULES}
 
 

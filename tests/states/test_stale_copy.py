@@ -123,14 +123,14 @@ class Terminal(io.StringIO):
 def test_only_a_person_takes_the_risk(tmp_path, monkeypatch, capsys, stdin, flags, risked, ends_well):
     goals = []
 
-    def go(invocation, asked, **_):
+    async def go(invocation, asked, **_):
         goals.append(asked.risks_old_data)
         if not asked.risks_old_data:
             raise RefusedError(build_plan(DEGRADED, BOOTED).refused)
         return RunOutcome(GoalReached(), BOOTED, 1)
 
     monkeypatch.setattr("sys.stdin", stdin)
-    monkeypatch.setattr("orchestrator.subjects.up_down.up.run_to_goal", go)
+    monkeypatch.setattr("orchestrator.subjects.up_down.up.reach_goal", go)
     monkeypatch.setattr("orchestrator.subjects.up_down.command._choose_introduction", lambda *_: Introduction({}))
     monkeypatch.setattr("orchestrator.subjects.up_down.command.print_run_outcome", lambda *_, **__: None)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))

@@ -25,7 +25,7 @@ def test_every_kind_has_a_row_and_a_name_of_its_own():
 def test_every_kind_that_runs_on_a_node_has_a_call():
     assert set(CALLS) == set(STEP_KINDS.values()) - {
         SAVE,
-        *(row.step for name in (*JOBS, "request") for row in MACHINES[name]),
+        *(row.step for name in (*JOBS, "request", "kept-part") for row in MACHINES[name]),
     }
 
 

@@ -12,7 +12,7 @@ from attrs import evolve
 from fixtures.sim.clock import on_virtual_clock
 from fixtures.sim.layers.service.serving import file_server_config
 from fixtures.situations import HERE, ONE, OTHER, load
-from orchestrator.cli import check, impatient_look, status, status_plugin, watch
+from orchestrator.cli import check, impatient_look, status_plugin, status_report, watch
 from orchestrator.cli.overview import Overview, row_from_facts
 from orchestrator.probes import all_probes, probe_alarms, viewer
 from orchestrator.probes.probe import Answer, Question
@@ -38,6 +38,11 @@ DAMAGED = {node: Problem(FILE_SYSTEM_ERRORS, SideOf("r0", node), "damaged") for 
 NOTHING_FOUND = CommandExited(0, b"\n==end 5.00\n", b"")
 
 
+class Remote(SimpleNamespace):
+    def in_turns(self):
+        return self
+
+
 def snapshot(*kept):
     facts = CASE.facts
     for node in kept:
@@ -56,7 +61,7 @@ def plugin(tmp_path, monkeypatch):
     def run(*probes, outcome=NOTHING_FOUND):
         @asynccontextmanager
         async def connect(_):
-            yield SimpleNamespace(config=config, transport=SimpleNamespace(run=AsyncMock(return_value=outcome)))
+            yield Remote(config=config, transport=SimpleNamespace(run=AsyncMock(return_value=outcome)))
 
         monkeypatch.setattr(all_probes, "PROBES", probes)
         monkeypatch.setattr(status_plugin, "complete_config_from_nodes", AsyncMock(return_value=config))
@@ -64,7 +69,7 @@ def plugin(tmp_path, monkeypatch):
         for name in ("look_at_all_nodes", "add_health_check_results"):
             monkeypatch.setattr(impatient_look, name, AsyncMock(return_value=facts_of(config)))
         overview = Overview([config])
-        on_virtual_clock(0, lambda: status_plugin._ask_within(overview, 30))
+        on_virtual_clock(0, lambda: status_plugin._ask_within(overview, 30, 0))
         return overview.rows[config.path].health
 
     return run
@@ -106,7 +111,7 @@ def test_writes_that_complete_do_not_make_the_probe_slow():
             ended.append(command.host)
         return NOTHING_FOUND
 
-    remote = SimpleNamespace(config=CONFIG, transport=SimpleNamespace(run=run))
+    remote = Remote(config=CONFIG, transport=SimpleNamespace(run=run))
     on_virtual_clock(0, lambda: find_waiting_writes(remote, CASE.facts, [(ONE, "r0", 0), (OTHER, "r0", 0)]))
     assert not ended
 
@@ -117,7 +122,7 @@ TIMED_OUT = CommandExited(124, b"", b"")
 
 
 def remote_with(config, outcome):
-    return SimpleNamespace(config=config, transport=SimpleNamespace(run=AsyncMock(return_value=outcome)))
+    return Remote(config=config, transport=SimpleNamespace(run=AsyncMock(return_value=outcome)))
 
 
 @pytest.mark.parametrize("policy", ["repair", "off"])
@@ -130,8 +135,8 @@ def test_check_and_status_say_what_a_node_has_not_answered(tmp_path, monkeypatch
     found = check.findings_of_check(config, facts, probed)
     print_findings(found, sys.stdout)
     of_check = capsys.readouterr().out
-    status.print_status(config, facts, {}, probed=probed)
-    of_json = str(status.status_to_json(config, facts, {}, probed=probed))
+    status_report.print_status(config, facts, {}, probed=probed)
+    of_json = str(status_report.status_to_json(config, facts, {}, probed=probed))
     outputs = (of_check, capsys.readouterr().out, of_json, row_from_facts(config, facts, probed=probed).summary)
     assert ["not everything was checked" in one for one in outputs] == [outcome is TIMED_OUT] * 4
     assert (exit_code_for_findings(found), "nothing found" in of_check) == (0, outcome is NOTHING_FOUND)
@@ -141,7 +146,7 @@ def test_watch_says_so_until_the_probe_has_an_answer(monkeypatch, capsys):
     shown = []
 
     async def live():
-        probes = viewer.ViewerProbes(SimpleNamespace(config=CONFIG), lambda: 0.0, shown.append, complete=True)
+        probes = viewer.ViewerProbes(Remote(config=CONFIG), lambda: 0.0, shown.append, complete=True)
         probes.on_snapshot(snapshot())
         for seconds in (100, 1):
             monkeypatch.setattr(all_probes, "PROBES", [taking("symptoms", seconds)])
@@ -184,7 +189,7 @@ def supervised(monkeypatch):
                     await listener.run()
 
         async def live():
-            remote = SimpleNamespace(config=CONFIG)
+            remote = Remote(config=CONFIG)
             (listener,) = probe_alarms.create_probe_alarms(CONFIG, lambda facts: Question(remote, facts, 0.0), standing)
             async with anyio.create_task_group() as group:
                 group.start_soon(restarting, listener)
@@ -215,7 +220,7 @@ def test_a_probe_that_fails_does_not_end_a_supervisor_that_stands_by(monkeypatch
     failures, shown = [], []
 
     async def live():
-        remote = SimpleNamespace(config=CONFIG)
+        remote = Remote(config=CONFIG)
         probes = viewer.ViewerProbes(remote, lambda: 0.0, shown.append, report_failure=failures.append)
         probes.on_snapshot(snapshot())
         with anyio.move_on_after(200):
@@ -243,7 +248,7 @@ def test_maintenance_silences_only_what_it_explains(supervised, kept, told):
 def test_a_supervisor_opens_no_share_on_a_node_in_maintenance(monkeypatch):
     trial = AsyncMock(return_value={})
     monkeypatch.setattr(read, "try_shares_on_nodes", trial)
-    remote = SimpleNamespace(config=CONFIG, transport=SimpleNamespace(run=AsyncMock(return_value=NOTHING_FOUND)))
+    remote = Remote(config=CONFIG, transport=SimpleNamespace(run=AsyncMock(return_value=NOTHING_FOUND)))
     anyio.run(BY_NAME["symptoms"].ask, Question(remote, snapshot(OTHER).facts, 0.0, may_repair=True))
     assert [node.name for node in trial.call_args.args[2].nodes if node.reachable] == [ONE]
 

@@ -19,10 +19,8 @@ SAVED = {
     "plain": PLAIN.encode(),
     "windows": PLAIN.replace("\n", "\r\n").encode("utf-8-sig"),
     "old-mac": PLAIN.replace("\n", "\r").encode(),
-    "unicode-text": 'User\tPassword\tGroups\tUID\nanna\t"a,b;""c"\tsales, board\nBob\t\tsales\t1005'.encode("utf-16"),
-    "german": 'sep=;\nName;Benutzername;Kennwort;Gruppen;UID\nA. Müller;anna;"a,b;""c";sales,board;\nB;Bob;;sales;1005,0\n'.encode(
-        "cp1252"
-    ),
+    "tabs": b'User\tPassword\tGroups\tUID\nanna\t"a,b;""c"\tsales, board\nBob\t\tsales\t1005',
+    "german": 'sep=;\nName;Benutzername;Kennwort;Gruppen;UID\nA. Müller;anna;"a,b;""c";sales,board;\nB;Bob;;sales;1005,0\n'.encode(),
     "title-and-gaps": f"Our users,,,\n,,,\n{PLAIN},,,\n\n# the end\n".encode(),
     "numbered": b'#,user,password,groups,uid\n1,anna,"a,b;""c",sales;board,\n#2,Bob,,sales,1005\n# the end\n',
     "spaced": 'user, password, groups, uid\nanna\u00a0, "a,b;""c", @sales;board,\nBob, , sales, 1005\n'.encode(),
@@ -55,7 +53,7 @@ def test_a_password_in_the_first_column_can_begin_like_a_comment():
         (b"user,groups\nanna,sales,board\n", "line 2: it has more cells"),
         (b"user,password\n,secret\n", "line 2: it has no user's name"),
         (b"user,password\nanna,secret \n", "begins or ends with a space"),
-        (b"user,password\nanna,secr\xe9t\n", "depends on the file's encoding"),
+        (b"user,password\nanna,secr\xe9t\n", "not saved as UTF-8, as its line 2 shows"),
         (b"user,password\nanna,1.23457E+11\n", "rounded"),
         (b"user,password\nanna,1.23456789012346E+017\n", "rounded"),
         (b"user,password\nanna,#NAME?\n", "line 2: the password looks like an error of the spreadsheet"),
