@@ -6,12 +6,12 @@ look_installation() { # $on_nodes: cluster.toml asks for a supervisor on the nod
 	[ -d $ON_NODE ] || [ -n "${on_nodes:-}" ] || return 0
 	say installation
 	for part in owner account program settings admits key.pub; do
-		[ ! -r $ON_NODE/$part ] || { printf '%s ' $part; if has_files_of $part; then first $ON_NODE/$part; else echo; fi; }
+		[ ! -r $ON_NODE/$part ] || { printf '%s ' $part; if has_files $part; then first $ON_NODE/$part; else echo; fi; }
 	done
 	[ ! -r $REHEARSAL_FILE ] || { printf 'rehearsal '; first $REHEARSAL_FILE || echo; }
 	if [ -r $ON_NODE/armed ]; then
 		printf 'armed '
-		if [ -d /run/orchestrate-hand-over ] && [ -s $ON_NODE/hand-over ] && is_installed_unit orchestrate-hand-over; then first $ON_NODE/armed; else echo off; fi
+		if [ -d /run/orchestrate-hand-over ] && [ -s $ON_NODE/hand-over ] && starts_at_boot orchestrate-hand-over; then first $ON_NODE/armed; else echo off; fi
 	fi
 	if unit_runs orchestrate-node && starts_at_boot orchestrate-node; then echo "runs $line"; fi # its first process
 	[ ! -e $LEAVING_FILE ] || echo leaving
@@ -30,12 +30,11 @@ look_installation() { # $on_nodes: cluster.toml asks for a supervisor on the nod
 	look_keys
 }
 
-has_files_of() { # PART: its note counts only while they are there
+has_files() { # PART: its note counts only while they are there
 	case $1 in
 	account) read -r line <$ON_NODE/account; [ "$line" = refused ] || has_account ;;
 	program) [ -x /usr/local/lib/orchestrate/orchestrate ] ;;
-	settings) [ -s $ON_NODE/cluster.toml ] && [ -s /etc/systemd/system/orchestrate-node.service ] &&
-		{ [ ! -e $ON_NODE/versions.json ] || is_installed_unit orchestrate-versions; } ;;
+	settings) [ ! -e $ON_NODE/versions.json ] || starts_at_boot orchestrate-versions && [ -s $ON_NODE/cluster.toml ] ;;
 	admits) [ -s $ON_NODE/known_hosts ] && [ -s $ON_NODE/peers ] ;;
 	key.pub) [ -s $ON_NODE/key ] ;;
 	esac
@@ -97,8 +96,7 @@ $line"*) ;; *) echo "keys-gone $keys_file"; return 0 ;; esac
 	done <$ON_NODE/authorized
 }
 
-starts_at_boot() { [ -L "/etc/systemd/system/multi-user.target.wants/$1.service" ]; } # UNIT
-is_installed_unit() { starts_at_boot "$1" && [ -s "/etc/systemd/system/$1.service" ]; } # UNIT
+starts_at_boot() { [ -s "/etc/systemd/system/multi-user.target.wants/$1.service" ]; } # UNIT: the link, and its file
 
 # After look_resource. A run takes away the ticket of a disk that is not UpToDate before it connects anything: beside a peer
 # without a disk, DRBD would call that disk UpToDate again, with the same identifiers.
