@@ -17,6 +17,7 @@ from orchestrator.node_call import NodeShell, ask_each
 from orchestrator.subjects.uninstall.afterwards import FORMER_SHARES, render_former_shares
 from orchestrator.subjects.up_down.down import take_down
 from orchestrator.subjects.up_down.invocation import Invocation
+from orchestrator.subjects.users.settings import PRIVATE_DIR
 from orchestrator.text.node_parts import NODE_PARTS, PLACES
 from orchestrator.text.node_records import RECORD_PATHS, RUN, STATE
 from orchestrator.text.read_shell_scripts import read_scripts
@@ -41,7 +42,7 @@ SCRIPT = "\n".join(
 )
 STAYING = ("AUDIT_FOLDER", "PROGRAM_LINK", "PROGRAM_FOLDER", "ACCOUNT_HOME", "ACCOUNT_SUDO_RULE")
 """The first one is the owner's. `remove_supervisor` sees to the others, because they may be in use or not ours."""
-LEFT_BY_PROGRAMS = (f"{STATE}/destructive.lock", "/var/lib/ctdb/*/*orchestrate.tdb*")
+LEFT_BY_PROGRAMS = (f"{STATE}/destructive.lock", "/var/lib/ctdb/*/*orchestrate.tdb*", PRIVATE_DIR, f"{RUN}.*")
 NAME_IN_PLACE = re.compile(r"UNIT|NUMBER|ADDRESS|KIND-TIME")
 WHAT = "remove orchestrate from the nodes"
 
