@@ -14,13 +14,13 @@ from fixtures.lab.layout import CLIENT
 from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, N2, booted
 from tests.lab.office import until
+from tests.lab.pool_support import HOW_TO_MOUNT, MOUNT
 from tests.lab.task_pages import type_here
 from tests.lab.tutorial_support import held_addresses
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3000)]
 
 SPEC = LabSpec(flavour="full", memory=800, disk=2100, client=True, disk_kind="ssd")
-MOUNT = "mount --mkdir -t cifs -o user=anna,password=her-word,cache=none,nolease,nosharesock //10.99.0.50/files"
 RENAME = "echo first >old && echo x >gone && rm gone && mv old new"
 WRITE_TO_OPEN_FILE = "{ seq 200000 | dd bs=1M iflag=fullblock >&3 && setsid -f sleep 3000 >/dev/null 2>&1; } 3>>new"
 READ_POOL = """
@@ -30,10 +30,6 @@ lvcreate -qq $own -s -kn -n seen pair/r0 && mount {how} /dev/pair/seen /mnt
 (cd /mnt/files && ls -d old gone new 2>/dev/null || tail -n 1 new)
 umount /mnt && udevadm settle && lvremove -qq -y $own pair/seen
 """
-HOW_TO_MOUNT = {
-    day.BOTH_SERVE: "-t gfs2 -o offset=1048576,lockproto=lock_nolock,locktable=seen:files",
-    day.ONE_SERVES: "-t ext4",
-}
 FOLDERS, FILES_EACH = 20, 10
 MAKE_TREE = f"for d in $(seq {FOLDERS}); do (mkdir -p tree/$d; for f in $(seq {FILES_EACH}); do echo $f >tree/$d/$f; done) & done; wait"
 

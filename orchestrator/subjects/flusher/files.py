@@ -52,13 +52,15 @@ def flusher_settings(config: Config, node: str) -> Settings:
     shares = config.share.values()
     flushed = {one.service or one.filesystem for one in shares if is_flushed(config, one)}
     mounts = {name: mount for name, mount in config.mounts.items() if name in flushed}
+    gfs2 = [mount for name, mount in mounts.items() if config.has_gfs2 and not is_sync_written(config, name)]
     return Settings(
         node=node,
         smb_conf=config.samba.smb_conf,
-        gfs2_mounts=[mount for name, mount in mounts.items() if config.has_gfs2 and not is_sync_written(config, name)],
+        gfs2_mounts=gfs2,
         dirsync_mounts=[] if config.has_gfs2 else list(mounts.values()),
         unflushed_shares=[name for name, one in config.share.items() if not one.sync],
         audits=any(is_audited(config, one) for one in shares),
+        journaled_mounts=[one for one in config.mounts.values() if config.has_gfs2 and one not in gfs2],
     )
 
 

@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from orchestrator.config import Config
 from orchestrator.subjects.flusher.on_node import settings
-from orchestrator.subjects.flusher.on_node.reports import AUDITED_OPERATIONS, MARK, OPERATIONS, UNFLUSHED, UNPROVEN
+from orchestrator.subjects.flusher.on_node.reports import (
+    AUDITED_OPERATIONS,
+    FSYNC,
+    MARK,
+    OPERATIONS,
+    UNFLUSHED,
+    UNPROVEN,
+)
 from orchestrator.subjects.shares.section import ShareSection, option_id
 
 
@@ -43,7 +50,7 @@ def report_lines(config: Config, share: ShareSection) -> tuple[str, ...]:
         return ()
     user = f"{UNPROVEN}%U" if "forceuser" in map(option_id, share.options) else "%u"
     prefix = f"{'' if waits else UNFLUSHED}{MARK}|%d|{user}|%I|%m"
-    operations = " ".join(OPERATIONS if waits else AUDITED_OPERATIONS)
+    operations = " ".join((*(OPERATIONS if waits else AUDITED_OPERATIONS), *[FSYNC] * (config.has_gfs2 and share.sync)))
     values = {"prefix": prefix, "success": operations, "failure": "none", "syslog": "no"}
     return tuple(f"full_audit:{key} = {value}" for key, value in values.items())
 

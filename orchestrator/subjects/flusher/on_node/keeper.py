@@ -18,7 +18,7 @@ from pathlib import Path, PurePosixPath
 from orchestrator.subjects.flusher.on_node import mounts, smbd
 from orchestrator.subjects.flusher.on_node.logins import LoginGate
 from orchestrator.subjects.flusher.on_node.owners_samba import OwnersSamba
-from orchestrator.subjects.flusher.on_node.reports import MARK, OPERATIONS
+from orchestrator.subjects.flusher.on_node.reports import FSYNC, MARK, OPERATIONS
 from orchestrator.subjects.flusher.on_node.settings import (
     LOG_FILE,
     LOG_LEVEL_FILE,
@@ -67,7 +67,7 @@ def _reports(options: dict[str, str]) -> bool:
     return (
         set(MODULES) <= set(options.get("vfs objects", "").replace(",", " ").split())
         and options.get("full_audit:prefix", "").startswith(f"{MARK}|")
-        and options.get("full_audit:success") == " ".join(OPERATIONS)
+        and options.get("full_audit:success") == " ".join((*OPERATIONS, FSYNC))
         and options.get("full_audit:syslog") == "no"
     )
 

@@ -42,7 +42,8 @@ def serve(settings: Settings) -> None:
     SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
     logins = LoginGate()
     keeper, handle = Keeper(settings, logins), JOURNAL_HANDLE.format(node=settings.node)
-    flushers = [MountFlusher(one, Gfs2Journal(one, handle)) for one in keeper.gfs2_mounts]
+    gfs2_mounts = (*keeper.gfs2_mounts, *map(os.path.realpath, settings.journaled_mounts))
+    flushers = [MountFlusher(one, Gfs2Journal(one, handle)) for one in gfs2_mounts]
     flushers += [MountFlusher(os.path.realpath(one), None) for one in settings.dirsync_mounts]
     files = fuse.LogFileSystem(LOG_FILE, ReportListener(keeper, flushers))
     # While systemd has a copy of the device, the end of this process lets no waiting smbd go on. `stand_down` does that.

@@ -13,11 +13,14 @@ UNPROVEN = "?"
 CONTINUED = f"{MARK}+"
 """Stands before a process and the rest of a name that has a line break."""
 WRITE_OPERATIONS = ("pwrite", "pwrite_recv", "ftruncate")
-AUDITED_OPERATIONS = ("create_file", "renameat", "unlinkat", *WRITE_OPERATIONS)
+AUDITED_OPERATIONS = ("create_file", "renameat", "unlinkat", "fset_nt_acl", *WRITE_OPERATIONS)
 NAME_OPERATIONS = ("create_file", "renameat", "unlinkat", "linkat", "symlinkat")
 INODE_OPERATIONS = ("fset_nt_acl", "fntimes", "fsetxattr", "fremovexattr")
 OPERATIONS = (*NAME_OPERATIONS, *INODE_OPERATIONS, *WRITE_OPERATIONS)
 """Samba has these names from 4.15 on. A new folder is reported by create_file, too."""
+FSYNC = "fsync_recv"
+"""GFS2's fsync sends no flush after the data (gfs2_fsync in fs/gfs2/file.c). A thin pool has the place of a new chunk only
+in its memory until the next flush, and so does dm-writecache. So on GFS2, each fsync is followed by one."""
 LINE = re.compile(
     rf"(?P<unflushed>{re.escape(UNFLUSHED)})?{MARK}\|\d+\|[^|]*\|[^|]+\|[^|]*\|(?P<operation>\w+)\|ok\|"
     r"(?:0x(?P<access>[0-9a-f]+)\|\w+\|(?P<disposition>\w+)\|)?(?P<rest>.*)"
@@ -66,6 +69,8 @@ def parse_report(text: str) -> Report | None:
 
 def needs_flush(report: Report, *, has_dirsync: bool) -> bool:
     """Whether the client would otherwise be told of a change that is not on the disks."""
+    if report.operation == FSYNC:
+        return True
     if not report.is_flushed or report.only_opens or report.operation in WRITE_OPERATIONS:
         return False
     if report.operation in NAME_OPERATIONS:

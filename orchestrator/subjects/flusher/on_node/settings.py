@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -13,7 +14,8 @@ NOT_REPORTED, NOT_SLOWED, STAYS_SYNC = "not-reported", "not-slowed", "stays-sync
 
 class Settings(NamedTuple):
     """`gfs2_mounts`: they have the option `sync` unless the flusher stands in for it. `dirsync_mounts`: their names are
-    safe without the flusher. `unflushed_shares`: those with `sync = false`. `audits`: a guard reads the spool."""
+    safe without the flusher. `unflushed_shares`: those with `sync = false`. `audits`: a guard reads the spool.
+    `journaled_mounts`: further GFS2 mounts, whose journal is written only after an fsync."""
 
     node: str
     smb_conf: str
@@ -21,6 +23,7 @@ class Settings(NamedTuple):
     dirsync_mounts: list[str]
     unflushed_shares: list[str]
     audits: bool
+    journaled_mounts: Sequence[str] = ()
 
 
 FUSE_DIR = Path(RUN, "flusher")
