@@ -163,3 +163,16 @@ def test_any_text_gives_named_users_or_a_message(text):
 def test_md4_gives_the_digests_of_its_standard():
     assert md4(b"").hex() == "31d6cfe0d16ae931b73c59d7e0c089c0"
     assert md4(b"1234567890" * 8).hex() == "e33b4ddc9c38f2199c3e7b164fcc0536"
+
+
+@pytest.mark.parametrize(
+    "row", ["Estado\nbob;bobs-word;Bloqueado", "Stato\nbob;x1;attivo\neve;x2;non attivo", "Можно\nbob;x1;0"]
+)
+def test_a_column_that_may_keep_users_out_has_to_be_explained(row):
+    with pytest.raises(ConfigError, match="may say who cannot log in"):
+        parse_user_table(f"user;password;{row}".encode(), "f", TODAY)
+
+
+def test_another_column_is_offered_if_the_names_are_full_names():
+    with pytest.raises(ConfigError, match='the column "benutzer_id" has names that would do'):
+        parse_user_table("Name,benutzer_id\nAnna Müller,amueller\nBob Roth,broth\n".encode(), "f", TODAY)

@@ -132,11 +132,13 @@ def list_shares(obj: Options, name: str, as_json: bool) -> int:
 @json_option
 @click.pass_obj
 def set_password(obj: Options, name: str, password_stdin: bool, as_json: bool) -> int:
-    """Set a user's password. Sessions that are open stay open."""
+    """Set a user's password, and end the user's sessions."""
     config = _read_file_server_config(obj)
     password = read_new_password(name, from_stdin=password_stdin)
     run_on_accounts(config, "Setting the password", lambda nodes: operations.set_password(nodes, name, password))
-    return report(f"The new password of {name} holds from now on.", {"user": name}, [], as_json)
+    return report(
+        f"The new password of {name} holds from now on. Open sessions were ended.", {"user": name}, [], as_json
+    )
 
 
 @user.command("disable")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from datetime import UTC, date, datetime
 
@@ -20,6 +20,12 @@ STATE_HEADINGS = {
     "enddate ablauf ablaufdatum gültigbis",
 }
 """In small letters, without spaces and signs."""
+HARMLESS_HEADING = re.compile(
+    r"name|mail|phone|tel|mobil|fax|descri|beschreib|comment|kommentar|note|notiz|bemerk|depart|abteil|title|titel|office|büro"
+    r"|room|raum|compan|firma|organi|city|ort|street|stra|countr|land|zip|plz|address|adress|quota|home|shell|gecos|path|pfad"
+    r"|creat|erstellt|last|letzte|modif|changed|2fa|mfa|usermod|manager|langu|sprache|^(no|nr|id|ou|dn|cn|sn|gid|sid|)$|id$|number|nummer"
+)
+"""Parts of headings whose columns keep no user out."""
 YES, NO = "true yes y 1 x on ja j wahr ✓ ✔ check", "false no n 0 off nein falsch -"
 ON = "normal ok active enabled activated unlocked aktiv aktiviert"
 OFF = "disabled disable inactive deactivated suspended blocked locked lockedout expired deleted deaktiviert inaktiv gesperrt abgelaufen"
@@ -53,6 +59,13 @@ class UnclearError(ValueError):
 def state_heading(word: str) -> str:
     """Return what a heading says about logging in, or ""."""
     return next((kind for kind, words in STATE_HEADINGS.items() if word in words.split()), "")
+
+
+def may_be_state(word: str, cells: Sequence[str]) -> bool:
+    """Whether a column with an unknown heading looks as if it said who may log in: it has a few different short words."""
+    values = {one.lower() for one in cells if one}
+    are_words = all(re.fullmatch(r"[^\W\d]+([ -][^\W\d]+)?|[01]|\W", one) for one in values)
+    return not HARMLESS_HEADING.search(word) and 0 < len(values) <= 4 and are_words
 
 
 def forbids_login(kind: str, cell: str, today: date) -> bool:

@@ -10,7 +10,8 @@ from orchestrator.config import Config
 from orchestrator.errors import ConfigError, LeaseHeldError, StepFailedError
 from orchestrator.remote_command import CommandEffect
 from orchestrator.subjects.shares.access import shares_naming
-from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP
+from orchestrator.subjects.shares.section import SHARES_GROUP
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
 from orchestrator.subjects.users.directory import (
     Directory,
     StoredChange,
@@ -110,12 +111,13 @@ def _unless_former_names(nodes: AccountNodes, seen: Directory, after: Accounts, 
 
 
 async def set_password(nodes: AccountNodes, name: str, password: str) -> None:
-    """Set a user's password. Sessions that are open stay open, and a disabled user stays disabled."""
+    """Set a user's password, and end the sessions that were opened with the old one. A disabled user stays disabled."""
     seen = await require_newest_list(nodes, await read_directory(nodes))
     (name,) = listed_names(seen.pair, "user", [name])
     await _store_password(nodes, seen, name, seen.pair.users[name].number, password)
     if name in seen.switched_off:  # Samba enables a user with a new password
         await _call_server(nodes, seen, "disable the user", AccountCall(("set_disabled", name, "[D]")))
+    await _end_sessions(nodes, seen, [name])
     try:
         await store_change(nodes, seen, lambda now: _without_password(now.pair, seen, name))
     except StepFailedError as error:

@@ -13,7 +13,7 @@ from orchestrator.node_call import output_of
 from orchestrator.probes.kept_part import KeptPart, PartWork
 from orchestrator.probes.probe import Answer, Question
 from orchestrator.remote_command import CommandEffect
-from orchestrator.subjects.shares.section import SHARES_GID
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
 from orchestrator.subjects.users.node_calls import MANY_ACCOUNTS_SECONDS, AccountCall, AccountNodes, as_whole_file
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.sanitize import decode_and_sanitize

@@ -91,7 +91,7 @@ def parse_user_table(data: bytes, source: str, today: date) -> UserTable:
     text = _decode(data, source)
     entries, notes = _read_colon_lines(text) or _read_table(text, source, today)
     lines, mistakes = dict[str, int](), []
-    for one in entries:
+    for one in sorted(entries, key=lambda one: one.line):
         found = [] if one.why_left_out else list(one.mistakes)
         if one.user.name and (first := lines.setdefault(one.user.name.lower(), one.line)) != one.line:
             found.append(f"line {first} has {printable(one.user.name)}, too")
@@ -160,11 +160,16 @@ def _read_table(text: str, source: str, today: date) -> tuple[list[_Entry], list
         else:
             entry = _with_states(entry, [(titles[at], kind, _trim(padded[at])) for at, kind in states.items()], today)
         entries.append(entry)
-    ignored = [
-        f'"{printable(one)}"'
+    rows = [(*map(_trim, row.cells), *[""] * len(titles)) for row in below if not _is_comment(row, heading, columns)]
+    unused = {
+        one: [row[at] for row in rows]
         for at, one in enumerate(titles)
         if one and at not in (*columns.values(), *groups, *states)
-    ]
+    }
+    entries += _doubts_about_columns(
+        heading.line, unused, has_unfit_names=any(why_no_account_name(one.user.name) for one in entries)
+    )
+    ignored = [f'"{printable(one)}"' for one in unused]
     notes = (
         [
             f"the column {ignored[0]} is not used"
@@ -176,6 +181,21 @@ def _read_table(text: str, source: str, today: date) -> tuple[list[_Entry], list
     )
     skipped = (row.line for row in below if _is_comment(row, heading, columns) and any(map(_trim, row.cells[1:])))
     return entries, [*notes, *(f"line {line} is skipped, because it begins with #" for line in skipped)]
+
+
+def _doubts_about_columns(line: int, unused: dict[str, list[str]], *, has_unfit_names: bool) -> Iterator[_Entry]:
+    """Yield a mistake for each unused column that may keep users out, or may have better names for them."""
+    for title, cells in unused.items():
+        shown = f'the column "{printable(title)}"'
+        if has_unfit_names and len(set(cells)) == len(cells) and not any(map(why_no_account_name, cells)):
+            doubt = f"{shown} has names that would do. To take them, change its heading to 'user'"
+        elif exported.may_be_state(_word(title), cells):
+            doubt = (
+                f"{shown} may say who cannot log in. Call it 'status', and write 'active' or 'disabled', or remove it"
+            )
+        else:
+            continue
+        yield _Entry(line, NewUser(""), mistakes=(doubt,))
 
 
 def _with_states(entry: _Entry, cells: Sequence[tuple[str, str, str]], today: date) -> _Entry:
