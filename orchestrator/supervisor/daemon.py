@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import gc
 import math
+import os
+import re
 import signal
 import socket
 from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -501,7 +503,9 @@ class SupervisorDaemon:
 
     def _restart_http_if_changed(self, group: TaskGroup) -> None:
         """Serve the page, /metrics, /healthz and /readyz of all clusters, as `config_of_page` says."""
-        first = config_of_page(list(self._configs.values()))
+        first = config_of_page(
+            list(self._configs.values()), [one for one in load_each(self.paths) if one not in self._configs]
+        )
         wanted = (first.supervise.listen, first.supervise.page, first.path) if first is not None else None
         if wanted != self._listens:
             if self._pages is not None:
@@ -522,14 +526,26 @@ class SupervisorDaemon:
             ).run()
 
 
-def config_of_page(configs: Sequence[Config]) -> Config | None:
+def config_of_page(configs: Sequence[Config], unread: Sequence[Path] = ()) -> Config | None:
     """Return the configuration by which the one page of all clusters is served; None if none has an address. A file
-    with a password comes first, so that another file in the folder cannot open the page."""
+    with a password comes first, so that another file in the folder cannot open the page. `unread`: the files
+    with mistakes. If one of them may have the password, the page is shown to nobody."""
     address = next((one.supervise.listen for one in configs if one.supervise.listen), "")
     if not address:
         return None
     chosen = max(configs, key=lambda one: (bool(one.supervise.page.token_file), bool(one.supervise.page.certificate)))
-    return evolve(chosen, supervise=evolve(chosen.supervise, listen=chosen.supervise.listen or address))
+    page = chosen.supervise.page
+    if not page.token_file and any(map(_may_have_password, unread)):
+        page = evolve(page, token_file=os.devnull)
+    return evolve(chosen, supervise=evolve(chosen.supervise, listen=chosen.supervise.listen or address, page=page))
+
+
+def _may_have_password(file: Path) -> bool:
+    """The mistake may be in the name of that very key, or in the shared settings that have it."""
+    try:
+        return re.search(rb"(?im)^[^#\n]*(token|page|shared *=)", file.read_bytes()) is not None
+    except OSError:
+        return True
 
 
 def freeze_startup_objects() -> None:

@@ -1,9 +1,11 @@
 """Which file of a folder decides how the one page is protected."""
 
+import pytest
 from attrs import evolve
 
 from orchestrator.config.supervise import PageSection
 from orchestrator.supervisor.daemon import config_of_page
+from orchestrator.web import PageAccessGuard
 from tests.support.stack_cluster import loaded
 
 
@@ -15,3 +17,12 @@ def test_a_password_counts_whichever_file_has_it(tmp_path):
         assert (chosen.supervise.page, chosen.path) == (page, guarded.path)
         assert chosen.supervise.listen == plain.supervise.listen
     assert config_of_page([guarded]) is None
+
+
+def test_a_typo_in_the_file_with_the_password_closes_the_page(tmp_path):
+    plain, broken = loaded(tmp_path), tmp_path / "broken.toml"
+    broken.write_text("[cluster\n")
+    assert config_of_page([plain], [broken]) == plain
+    broken.write_text('[supervise.page]\ntokenfile = "token"\n')
+    with pytest.raises(OSError, match="0 characters"):
+        PageAccessGuard.from_config(config_of_page([plain], [broken])).read_password()
