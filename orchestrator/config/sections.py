@@ -237,7 +237,7 @@ class ResourceSection:
     Without this key, `up` makes one up, and only the nodes have it. `""`: none.
     Values: up to 63 bytes (DRBD 8.4: 64), a [secret](../guide/security.md#secrets-outside-clustertoml)."""
     verify_alg: str = ""
-    """The checksum that [`orchestrate verify`](commands.md#verify) requires. Without this key, `up` takes `"crc32c"`.
+    """The checksum that [`orchestrate verify`](commands.md#verify) requires. Without this key, `up` takes `"sha256"`.
     `""`: none. Values: as in drbd.conf(5), up to 63 characters."""
     csums_alg: str = field(default="", kw_only=True)
     """With this checksum, a resync skips equal blocks, so that a thin volume stays thin. With `[versions]`, empty means

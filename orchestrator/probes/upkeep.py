@@ -105,4 +105,8 @@ def flush_findings(config: Config) -> Iterator[Problem]:
         if off := [f"{key} = false" for key in ("disk_flushes", "md_flushes") if not getattr(section, key)]:
             what = "DRBD does not flush the disks' caches, so a power cut can lose confirmed writes"
             advice = "unless a battery or capacitors protect every cache, remove that from cluster.toml"
+            if config.versions is not None:
+                advice = (
+                    "remove that from cluster.toml, because no battery protects the memory of the versions' thin pool"
+                )
             yield Problem(NO_FLUSHES, name, what, " and ".join(off), advise_decision(advice))

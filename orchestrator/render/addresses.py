@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from ipaddress import ip_interface
 
 from orchestrator.config import Config
+from orchestrator.subjects.exports.validate import path_to_mount
 from states.health.serving_summary import list_names
 from states.machines.addresses import address_holders, recorded_move
 from states.model.address_move import ADDRESSES_LAYER
@@ -64,6 +65,6 @@ def places_of_clients(config: Config) -> list[str]:
     shares = [f"//{samba}/{share}" for share in config.share if samba]
     return [
         *(shares if len(shares) <= MOST_NAMED_SHARES else [f"//{samba}"]),
-        *(f"{f'[{nfs}]' if ':' in nfs else nfs}:{config.folder_of(one)}" for one in config.export.values() if nfs),
+        *(f"{f'[{nfs}]' if ':' in nfs else nfs}:{path_to_mount(config, one)}" for one in config.export.values() if nfs),
         *(address for address in others if address not in ("", samba, nfs)),
     ]

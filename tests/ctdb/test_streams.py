@@ -12,7 +12,8 @@ import pytest
 from fixtures.lab.containers import NAMES
 from fixtures.lab.layout import GFS2_PACKAGES
 from orchestrator.config.stack_sections import SambaSection
-from orchestrator.subjects.shares.section import NEW_PAIR_SAMBA_KEYS, SHARES_GID, SHARES_GROUP, ShareSection
+from orchestrator.subjects.shares.section import NEW_PAIR_SAMBA_KEYS, SHARES_GROUP, ShareSection
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
 from tests.ctdb.pair_support import Pair, with_ctdb
 from tests.shares.samba_support import Samba
 from tests.support.container_transport import ContainerTransport

@@ -21,7 +21,8 @@ from orchestrator.subjects.domain.membership import JoinRequest, domain_findings
 from orchestrator.subjects.domain.node_calls import DomainNodes
 from orchestrator.subjects.domain.settings import start_domain_argv
 from orchestrator.subjects.samba.files import render_samba_conf
-from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP
+from orchestrator.subjects.shares.section import SHARES_GROUP
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
 from orchestrator.subjects.users.settings import SCRIPTS, identity_arguments
 from orchestrator.text.read_shell_scripts import read_scripts
 from tests.ctdb.pair_support import FUNCTIONS, Pair, until, with_ctdb

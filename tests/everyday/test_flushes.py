@@ -16,7 +16,7 @@ from orchestrator.config import load
 from orchestrator.subjects.contents.on_node import rename
 from orchestrator.subjects.ransomware.undo import Undo
 from orchestrator.subjects.shares import layers as shares
-from orchestrator.subjects.shares.section import SHARES_GID
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
 from orchestrator.subjects.shares.top_on_node import WINDOWS_ACL
 from orchestrator.subjects.versions import on_node, places
 from orchestrator.subjects.versions.copy_back import Changes, CopyBack

@@ -9,13 +9,29 @@ import pytest
 from attrs import evolve
 
 from fixtures.lab import Lab, LabSpec
+from fixtures.lab.layout import CLIENT
 from tests.lab import kinds, recover_support, up_support
+from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, N2, Cluster, booted
+from tests.lab.growing_office_support import as_client, typed
 from tests.lab.office import Writer, until
 from tests.lab.versions_support import assert_user_gets_both_back, overwrite_and_delete_after_a_version
 
 pytestmark = pytest.mark.timeout(2400)
 SUITE = "bookworm"
+
+
+def assert_guests_and_move_in_work(pair):
+    pair.at.write_text(pair.at.read_text() + '\n[share.scans]\nguests = "write"\n')
+    pair.up("--yes")
+    scan = "mkdir /guest && mount -t cifs -o guest //10.99.0.50/scans /guest && echo scan >/guest/a && ls /guest && umount /guest"
+    assert pair.lab.run(CLIENT, scan, check=True, timeout=300).stdout == "a\n"
+    assert "blocks available" in as_client(
+        pair, evolve(pair.anna, share="scans", user="", password=""), "smbclient", "-c", "ls"
+    )
+    line = f"orchestrate move-in //10.99.0.50/scans files/scans --user {day.USER} --password-stdin --yes"
+    assert "Files copied: 1" in typed(pair, f"echo {day.PASSWORD} | {line}")
+    assert pair.lab.run(CLIENT, "cat /mnt/scans/a", check=True, timeout=300).stdout == "scan\n"
 
 
 # It comes first, because the lab of the other tests stays up until the end of the file.
@@ -26,6 +42,7 @@ def test_a_file_server_keeps_files_and_versions_through_a_power_cut(tmp_path, li
         pair = like.pair(lab, tmp_path)
         like.set_up(pair)
         like.start(pair)
+        assert_guests_and_move_in_work(pair)
         writer = Writer(pair, "/mnt")
         writer.start()
         version = overwrite_and_delete_after_a_version(pair)

@@ -24,6 +24,18 @@ def copy_from_own_share(pair):
     day.smbclient(pair, anna, ['get "new/Brief für Zoë" back', f'put {text} "new/Brief für Zoë"'])
     assert (pair.folder / "back").read_bytes() == (pair.folder / text).read_bytes()
     keep_rights_that_were_set_here(pair, anna, text, f"echo {day.PASSWORD} | {line}")
+    bring_the_acls_along(pair, anna, text, f"echo {day.PASSWORD} | {line}")
+
+
+def bring_the_acls_along(pair, anna, text, copy):
+    boss, bob = evolve(anna, user="boss"), evolve(anna, user="bob")
+    day.smbclient(pair, anna, ["mkdir old/board", f"put {text} old/board/minutes", f"put {text} old/single"])
+    for path, flags in (("old/board", "OI|CI"), ("old/single", "0")):
+        assert not as_client(pair, boss, "smbcacls", path, "--set", f"ACL:anna:ALLOWED/{flags}/FULL")
+    assert "Closed" not in typed(pair, copy)
+    for name in ("new/board/minutes", "new/single"):
+        day.smbclient(pair, anna, [f"get {name} back", f"put {text} {name}"])
+        assert "ACCESS_DENIED" in as_client(pair, bob, "smbclient", "-c", f"get {name} back")
 
 
 def keep_rights_that_were_set_here(pair, anna, text, copy):

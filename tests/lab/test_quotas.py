@@ -130,8 +130,12 @@ def test_the_limits_hold_after_a_power_cut(served):
 def test_deleted_files_give_their_room_back_although_the_bin_has_them(served):
     pair, anna, bob = served
     day.smbclient(pair, anna, ["del anna-*", "del bob-*"])
-    until(lambda: size_and_free_mib(pair, bob)[1] > 0.15 * SHARE_MIB, "the bin has given way", 2)
-    day.smbclient(pair, bob, [f"put {day.local_file(pair, 4096)} later"])
+    until(lambda: size_and_free_mib(pair, bob)[1] > 0.8 * SHARE_MIB, "the deleted files have left the quota", 2)
+    day.smbclient(pair, bob, [f"put {day.local_file(pair, 1024 * SHARE_MIB // 2)} later", "del later"])
+    until(lambda: size_and_free_mib(pair, bob)[1] > 0.8 * SHARE_MIB, "that file has left it, too", 2)
+    assert "from the recycle bin" in typed(pair, "orchestrate versions restore team/later --yes")
+    day.smbclient(pair, bob, ["get later back"])
+    until(lambda: size_and_free_mib(pair, bob)[1] < SHARE_MIB / 2, "it counts again", 2)
 
 
 def test_a_version_with_quotas_is_a_sound_file_system(served):

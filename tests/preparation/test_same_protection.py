@@ -67,7 +67,7 @@ def test_the_nodes_get_the_same_safeguards(ask, tmp_path, options, place):
     nodes = {name: toml_value(keys) for name, keys in tomllib.loads(written)["node"].items()}
     least = protection_of(on_blank_nodes(loaded(tmp_path, NODES.format_map(nodes) + place)))
     assert least == protection_of(without_comforts(on_blank_nodes(loaded(tmp_path, written))))
-    for line in ('shared-secret "made-up";', "verify-alg crc32c;", "fencing resource-and-stonith;"):
+    for line in ('shared-secret "made-up";', "verify-alg sha256;", "fencing resource-and-stonith;"):
         assert line in least["resource"]
     assert {"server multi channel support = no", "server signing = mandatory"} <= set(least["closed"])
     assert ('admin users = "@admins"' in least["shares"], least["days between verifies"]) == (True, 30)

@@ -7,6 +7,7 @@ from collections import deque
 
 import pytest
 
+from orchestrator.subjects.quotas.on_node.kernel import Quota
 from orchestrator.subjects.recycle import bin as recycle
 from orchestrator.subjects.recycle import keeper, on_node
 from orchestrator.subjects.versions.section import VersionsSection
@@ -90,36 +91,27 @@ def test_no_link_is_followed(mount, tmp_path_factory):
     (mount / ".orchestrate/bin/files/link").symlink_to(outside)
     with pytest.raises(OSError, match=r"Not a directory|symbolic links"):
         take_out(mount, "files/d/a")
-    recycle.empty_bin(str(mount), time.time() + 1)
+    recycle.tidy_bin(str(mount), time.time() + 1)
     assert ([path.name for path in outside.iterdir()], left_in_bin(mount)) == (["secret"], [])
 
 
 @pytest.mark.parametrize(
     ("free_blocks", "is_old", "left"),
     [
-        (50, False, ["a/1", "b/2", "b/3"]),
-        (50, True, ["b/2", "b/3"]),
-        (15, False, ["a/1", "b/2", "b/3"]),
-        (14, False, ["b/3"]),
+        (500, False, ["a/small", "b/large", "b/larger"]),
+        (500, True, ["b/large", "b/larger"]),
+        (150, False, ["a/small", "b/large", "b/larger"]),
+        (149, False, ["a/small", "b/large"]),
+        (0, False, ["a/small"]),
     ],
 )
-def test_it_empties_by_age_and_gives_way_oldest_first(mount, monkeypatch, free_blocks, is_old, left):
-    times = [delete(mount, path, "abc") for path in ("a/1", "b/2", "b/3")]
+def test_it_empties_by_age_and_gives_way_with_what_frees_room(mount, monkeypatch, free_blocks, is_old, left):
+    times = [delete(mount, path, "x" * size) for path, size in (("a/small", 3), ("b/large", 30), ("b/larger", 60))]
     monkeypatch.setattr(
-        os, "statvfs", lambda _: os.statvfs_result((1, 1, 100, free_blocks, free_blocks, 0, 0, 0, 0, 255))
+        os, "statvfs", lambda _: os.statvfs_result((1, 1, 1000, free_blocks, free_blocks, 0, 0, 0, 0, 255))
     )
-    recycle.empty_bin(str(mount), times[is_old])
+    recycle.tidy_bin(str(mount), times[is_old])
     assert left_in_bin(mount) == sorted({*left, *(path[0] for path in left)})
-
-
-def test_only_the_owner_who_is_short_of_room_loses_files_and_the_oldest_first(mount, monkeypatch):
-    monkeypatch.setattr(recycle, "missing_bytes", lambda *_: 0)
-    for name in ("others", "older", "newer"):
-        delete(mount, f"files/{name}")
-        if name == "others":
-            os.chown(mount / ".orchestrate/bin/files/others", 4321, -1)
-    recycle.empty_bin(str(mount), 0, {1234: 1})
-    assert left_in_bin(mount) == ["files", "files/newer", "files/others"]
 
 
 @pytest.fixture
@@ -127,6 +119,7 @@ def bins(mount, monkeypatch):
     for module in (recycle, keeper):
         monkeypatch.setattr(module, "missing_bytes", lambda *_: 0)
     monkeypatch.setattr(keeper, "quotas_in_force", lambda _: {})
+    monkeypatch.setattr(keeper, "show_quotas", lambda _: None)
     monkeypatch.setattr(keeper, "mount_points", lambda: {str(mount)})
     return keeper.BinKeeper(GuardSettings(VersionsSection(), {}, (VersionedMount("data", str(mount)),)))
 
@@ -145,7 +138,7 @@ def test_a_file_that_is_deleted_again_and_again_leaves_samba_no_numbers_to_try_a
         turn(bins, ["data/files/db-journal"])
     assert not [path for path in left_in_bin(mount) if re.search(r"#\d\d? ", path)]
     delete(mount, "files/Copy #1 of db-journal", "12")
-    recycle.empty_bin(str(mount), (times[2] + times[3]) / 2)
+    recycle.tidy_bin(str(mount), (times[2] + times[3]) / 2)
     states = []
     while (found := take_out(mount, "files/db-journal"))["count"]:
         states.append(int((mount / "files/db-journal").read_text()))
@@ -161,17 +154,25 @@ def test_copies_whose_dated_names_would_be_too_long_stay(mount, bins):
     assert left_in_bin(mount) == ["files", f"files/Copy #1 of {name}"]
 
 
-def test_the_bin_gives_way_again_to_an_owner_who_fills_the_room_at_once(mount, bins, monkeypatch):
-    monkeypatch.setattr(keeper, "missing_in_quotas", lambda _: {1234: 1})
+@pytest.mark.parametrize("is_heard", [False, True])
+def test_a_deleted_file_leaves_its_quota_and_comes_back_as_it_was(mount, bins, monkeypatch, is_heard):
+    monkeypatch.setattr(keeper, "quotas_in_force", lambda _: {1234: Quota(0, 1 << 20)})
+    if is_heard:
+        turn(bins, [])
+    deleted_at = delete(mount, "files/a")
+    turn(bins, ["data/files/a"] * is_heard)
+    assert (mount / ".orchestrate/bin/files/a").stat().st_uid == 0
+    assert take_out(mount, "files/a")["deleted_at"] == deleted_at
+    assert ((mount / "files/a").stat().st_uid, os.listxattr(mount / "files/a")) == (1234, [])
 
-    def files_after_turn(*deleted):
-        turn(bins, deleted)
-        return len(left_in_bin(mount))
 
-    for name in "ab":
-        delete(mount, name)
-    assert [files_after_turn() for _ in range(3)] == [1, 0, 0]
-    delete(mount, "c")
-    assert (files_after_turn(), files_after_turn("data/c")) == (1, 0), (
-        "an empty bin is searched again only after a deletion"
-    )
+def test_clients_are_shown_the_room_of_a_large_bin_until_it_is_emptied(mount, bins, monkeypatch):
+    shown = []
+    monkeypatch.setattr(keeper, "show_quotas", shown.append)
+    monkeypatch.setattr(keeper, "missing_bytes", lambda *_: -10_000)
+    delete(mount, "files/large", "x" * 4096)
+    turn(bins, ["data/files/large"])
+    assert (bins.is_large, shown[-1].split()[1:]) == (True, ["bin", "4"])
+    assert on_node.empty(str(mount), ["files"], removes=True) == {"count": 1, "size": 4096}
+    turn(bins, [])
+    assert (bins.is_large, shown[-1], left_in_bin(mount)) == (False, "", [])

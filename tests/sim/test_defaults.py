@@ -47,7 +47,7 @@ def test_a_new_pair_has_them_all(tmp_path, layout):
         assert first == second not in said.out + said.err
         (mount,) = scene.world.config.mounts.values()
         for resource, shares in zip(files(pair, RESOURCE), files(pair, SHARES), strict=True):
-            assert ("verify-alg crc32c;" in resource, "fencing resource-and-stonith;" in resource) == (True, True)
+            assert ("verify-alg sha256;" in resource, "fencing resource-and-stonith;" in resource) == (True, True)
             assert ('admin users = "@admins"' in shares, f"path = {mount}/opt\n" in shares) == (True, True)
             assert ("clustering = yes" in shares) == (layout == "both serve")
         assert "Nothing to do" in (await pair.type("up")).out

@@ -319,7 +319,7 @@ REFUSES: tuple[tuple[str, ClusterFacts, StepKind, str, str, str], ...] = (
         Action.VERIFY,
         ONE,
         f"verify-alg is not set on {ONE} and {OTHER}",
-        'verify_alg = "crc32c"',
+        'verify_alg = "sha256"',
     ),
     (
         "verify-at-rest",

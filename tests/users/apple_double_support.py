@@ -2,7 +2,7 @@
 
 import struct
 
-from orchestrator.subjects.move_in.apple_double import BLANK_FORK
+from orchestrator.subjects.move_in.on_node.apple_double import BLANK_FORK
 
 FINDER_INFO = b"TEXTttxt\0\x0c".ljust(32, b"\0")
 BLANK = (bytes(16) + BLANK_FORK).ljust(286, b"\0")

@@ -15,7 +15,8 @@ import pytest
 from orchestrator.cli import main
 from orchestrator.config import load
 from orchestrator.subjects.samba.files import render_samba_conf
-from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP
+from orchestrator.subjects.shares.section import SHARES_GROUP
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
 from orchestrator.subjects.users.node_calls import AccountNodes
 from orchestrator.subjects.users.settings import SCRIPTS, identity_arguments
 from orchestrator.subjects.users.spread import compare_accounts

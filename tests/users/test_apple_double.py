@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from orchestrator.subjects.move_in.apple_double import METADATA, convert, parse_apple_double
+from orchestrator.subjects.move_in.on_node.apple_double import METADATA, convert, parse_apple_double
 from tests.users.apple_double_support import FINDER_INFO, apple_double
 
 

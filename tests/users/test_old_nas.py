@@ -40,6 +40,11 @@ ssh-keygen -A && mkdir -p /root/.ssh && cat >/root/.ssh/authorized_keys && /usr/
 """
 KEY = """rm -f /root/key; ssh-keygen -qt ed25519 -N '' -f /root/key && mkdir -p /root/.ssh && cat /root/key.pub &&
 printf 'IdentityFile /root/key\\nStrictHostKeyChecking accept-new\\n' >/root/.ssh/config"""
+OLD_RSYNC = """#!/bin/sh
+case ${3%%e.*} in *[AX]*) echo 'rsync: ACLs are not supported on this server' >&2; exit 1 ;; esac
+[ "$1" != --version ] || { echo 'rsync version 3.1.2 protocol version 31: no ACLs, no xattrs'; exit; }
+exec /usr/bin/rsync "$@"
+"""
 FILES = ("für alle", ".plan", "hr/pay", "sales/offer", "left")
 
 
@@ -68,7 +73,8 @@ def copies_twice(pair, line, node, old):
     assert found.split() == ["edited-here", "late", "made-here", "2770:smb-shares"]
     old.run("touch -d yesterday /volume1/office/late", check=True)  # as when an older state is restored there
     done = pair.type(line)
-    assert (done["newer_here"], done["deleted"], node.run("cat /srv/files/office/late").stdout) == (1, 0, "new\n")
+    assert (done["conflict"], done["deleted"], node.run("cat /srv/files/office/late").stdout) == (1, 0, "new\n")
+    node.run("rm '/srv/files/office/late (from the old server)'", check=True)
     keeps_the_files_of_a_disk_that_is_away(pair, line, node, old)
 
 
@@ -115,6 +121,57 @@ def keeps_rights_that_were_set_here(pair, node, old):
         assert node.run("cat /srv/files/office/open/single").stdout == old.run("cat /volume1/open/single").stdout
 
 
+def keeps_both_sides_and_what_was_deleted_here(pair, node, old):
+    line, there, here = (
+        "move-in root@old-nas:/volume1/both office/both",
+        "cd /volume1/both",
+        "cd /srv/files/office/both",
+    )
+    old.run(
+        f"umask 0; mkdir /volume1/both; {there}; for one in a.odt b gone kept; do echo first >$one; done", check=True
+    )
+    pair.type(line)
+    node.run(f"{here}; echo here >a.odt; echo here >b; touch -d '+1 hour' b; rm gone", check=True)
+    old.run(f"{there}; echo later there | tee a.odt b; touch -d '+1 min' a.odt", check=True)
+    plan = pair.type(f"{line} --plan", code=10)
+    assert [(one["action"], one["path"]) for one in plan["names"]] == [
+        ("conflict", "office/both/a.odt"),
+        ("conflict", "office/both/b"),
+        ("deleted_here", "office/both/gone"),
+    ]
+    assert [pair.type(line)["conflict"] for _ in range(2)] == [2, 0]
+    assert node.run(f"{here}; grep . *").stdout.splitlines() == [
+        "a (from the old server).odt:later there",
+        "a.odt:here",
+        "b:here",
+        "b (from the old server):later there",
+        "kept:first",
+    ]
+    assert pair.type(f"{line} --with-deleted")["copied"] == 1
+
+
+def keeps_closed_what_only_a_windows_acl_closes(pair, old):
+    """Such a server has the mode 777 everywhere. An old rsync knows neither --acls, nor --xattrs."""
+    line = "move-in root@old-nas:/volume1/windows office/windows"
+    old.run(
+        "mkdir /volume1/windows && cd /volume1/windows && cp -a ../office/hr . && echo plain >hr/plain && "
+        "echo all >all && setfacl -Rbk . && chmod -R 777 .",
+        check=True,
+    )
+    old.write("/usr/local/bin/rsync", OLD_RSYNC, 0o755)
+
+    def readers(name):
+        return [one for one in USERS if pair.can(one, "the-word", f"get windows/{name} /dev/null", share="office")]
+
+    old.run("mv /usr/bin/getfattr /root", check=True)
+    assert [one["path"] for one in pair.type(line)["names"]] == ["office/windows/all", "office/windows/hr"]
+    assert (readers("all"), readers("hr/pay")) == ([], [])
+    old.run("mv /root/getfattr /usr/bin", check=True)
+    assert pair.type(line)["closed"] == 0
+    assert (readers("all"), readers("hr/pay"), readers("hr/plain")) == (list(USERS), ["anna"], ["anna"])
+    old.run("rm /usr/local/bin/rsync", check=True)
+
+
 def copies_with_a_password_and_from_a_folder(pair, node, old):
     old.run(
         "useradd -m keeper && echo 'keeper:a b$c' | chpasswd && runuser -u keeper -- touch /home/keeper/x", check=True
@@ -157,5 +214,7 @@ def test_everybody_has_the_rights_of_before(tmp_path):
         assert pair.can("anna", "the-word", "put /etc/hosts hr/new", share="office")
         copies_with_a_password_and_from_a_folder(pair, first, old)
         keeps_rights_that_were_set_here(pair, first, old)
+        keeps_both_sides_and_what_was_deleted_here(pair, first, old)
+        keeps_closed_what_only_a_windows_acl_closes(pair, old)
         assert not pair.can("bob", "the-word", "get hr/new /dev/null", share="office")
         assert first.run("smbcacls //127.0.0.1/office / -U anna%the-word --set ACL:anna:ALLOWED/0/FULL").returncode

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from attrs import define
 
+from orchestrator.subjects.placing.file_rights import read_rights
 from orchestrator.subjects.versions.copy_back import BLOCK_BYTES, CopyBack, opened
 
 ACL = struct.pack("<I" + "HHI" * 5, 2, 1, 6, 0, 2, 4, 1234, 4, 0, 0, 16, 4, 0, 32, 0, 0)
@@ -170,7 +171,7 @@ def test_only_the_blocks_that_differ_are_written(old, now):
         file.truncate(3 << 20)
     with opened(str(old / "share/large"), os.O_RDONLY) as one, opened(str(now / "share/large"), os.O_RDWR) as other:
         work = CopyBack(one, other, False, Room(), lambda _: None)
-        work.write_in_place(one, other, Room())
+        work.write_in_place(one, read_rights(one), other, Room())
     assert work.changes.written_bytes == 2 * BLOCK_BYTES
     assert described(now) == described(old)
 

@@ -214,7 +214,7 @@ def test_work_that_is_saved_during_the_question_is_not_lost(office, monkeypatch)
     assert {(office.now / name).read_text() for name in ("Briefe/Angebot Müller.odt", "new", "other")} == {"second"}
     assert ((office.now / "link").readlink().name, (office.now / "empty").stat().st_mode & 0o777) == ("second", 0o700)
     assert (office.now / "deleted").read_text() == "back"
-    assert (ran.return_value, "cannot restore: 4" in ran.output, "Restored only a part" in ran.output) == (
+    assert (ran.return_value, "cannot restore: 3" in ran.output, "Restored only a part" in ran.output) == (
         4,
         True,
         True,

@@ -16,7 +16,8 @@ from states.model.facts import DrbdGeneration
 from states.model.goal import Refused
 from states.model.remedy import UP, advise_edit
 
-USUAL_VERIFY_ALG = "crc32c"
+USUAL_VERIFY_ALG = "sha256"
+"""A block that ends with its own CRC32C, as ext4's metadata do, has the same CRC32C whatever it holds."""
 
 
 def with_connection_defaults(config: Config, nodes: NodesInForce, new_secret: str) -> Config:

@@ -199,8 +199,8 @@ def _share_lines(said: OutputSections, systems: list[_FileSystem], left_out: lis
             continue
         inside = path.removeprefix(system.mount).strip("/")
         yield from _table(("share", name), {"filesystem": system.name, "path": inside or "."})
-        options = {key: value for key, value in keys.items() if key != "path" and (key, value) != ("read only", "no")}
-        yield from _table(("share", name, "options"), options) if options else ()
+        options = {key: value for key, value in keys.items() if key != "path"}
+        yield from _table(("share", name, "options"), options or {"read only": "no"})  # so its rights stay the owner's
 
 
 def _samba_lines(config: Config, answers: Mapping[str, OutputSections]) -> list[str]:

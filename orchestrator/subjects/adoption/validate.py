@@ -7,8 +7,13 @@ from attrs import evolve
 from orchestrator.config.mount_options import NO_CTDB_LOCK
 from orchestrator.config.sections import FREEZE, Config
 from orchestrator.subjects.exports.section import SUBTREE_CHECK, checks_subtree
-from orchestrator.subjects.shares.section import EVERY_USER, USUAL_ADMINS, option_id
-from orchestrator.subjects.shares.validate import why_no_new_share
+from orchestrator.subjects.shares.section import EVERY_USER, KEY_OF_OPTION, USUAL_ADMINS, option_id
+from orchestrator.subjects.shares.validate import can_be_managed, why_no_new_share
+
+OWNERS_RIGHTS = frozenset(
+    (*KEY_OF_OPTION, "guestonly", "adminusers", "forceuser", "forcegroup", "group", "syncalways", "strictsync")
+)
+"""Options that say what the keys of a share would say."""
 
 
 def with_defaults(config: Config) -> Config:
@@ -29,14 +34,14 @@ def _with_common_locks(config: Config) -> Config:
 
 
 def _with_share_folders(config: Config) -> Config:
-    """A share with `options` and without lists is its owner's, and so `up` makes no folder for it."""
+    """Only a share whose `options` decide who gets in is its owner's, and so `up` makes no folder for it."""
     shares = dict(config.share)
     for name, share in config.share.items():
-        if share.filesystem and not share.path and not why_no_new_share(name):
-            if share.is_managed:
-                shares[name] = evolve(share, path=name)
-            elif not share.options:
-                shares[name] = evolve(share, path=name, write=[EVERY_USER])
+        is_plain = not share.is_managed and OWNERS_RIGHTS.isdisjoint(map(option_id, share.options))
+        if share.filesystem and (share.is_managed or is_plain):
+            managed = evolve(share, write=[EVERY_USER]) if is_plain else share
+            managed = evolve(managed, path=share.path or ("" if why_no_new_share(name) else name))
+            shares[name] = managed if share.is_managed or (managed.path and can_be_managed(name, managed)) else share
     return evolve(config, share=shares)
 
 

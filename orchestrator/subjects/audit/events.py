@@ -22,12 +22,14 @@ ESCAPES = {"\\": "\\\\", "\t": "\\t", "\n": "\\n"}
 
 
 class FileAction(Enum):
-    """The value stands in the log and in JSON. A search makes DELETED of the last two: see `deleters.py`."""
+    """The value stands in the log and in JSON. A search makes DELETED of the last two: see `deleters.py`. The log lacks
+    SET_ACL."""
 
     CREATED = "created"
     WROTE = "wrote"
     MOVED = "moved"
     DELETED = "deleted"
+    SET_ACL = "set-acl"
     OPENED = "opened"
     DELETED_AT_CLOSE = "deleted-at-close"
 
@@ -56,6 +58,8 @@ def parse_samba_line(line: str, at: float, mounts: Mapping[str, str], guest: str
     if found is None or (action := _action_of(found)) is None:
         return None
     path, target = (path_in_mount(one, mounts) for one in (found["path"], found["target"] or ""))
+    if action is FileAction.SET_ACL:
+        path = path.removesuffix(" []")
     if (
         action is FileAction.MOVED and NEW_FOLDER in path
     ):  # an open that makes a folder only if it is missing tells no more
@@ -73,7 +77,8 @@ def _action_of(found: re.Match[str]) -> FileAction | None:
     if found["operation"] in WRITE_OPERATIONS:
         return FileAction.WROTE
     if found["operation"] != "create_file":
-        return {"renameat": FileAction.MOVED, "unlinkat": FileAction.DELETED}.get(found["operation"])
+        actions = {"renameat": FileAction.MOVED, "unlinkat": FileAction.DELETED, "fset_nt_acl": FileAction.SET_ACL}
+        return actions.get(found["operation"])
     if found["disposition"] == "create":
         return FileAction.CREATED
     truncates = found["disposition"] in ("supersede", "overwrite", "overwrite_if")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import Iterable, Iterator, Mapping
 from posixpath import split
 
@@ -11,7 +11,7 @@ from attrs import Factory, define
 
 from orchestrator.subjects.audit.deleters import Deleters
 from orchestrator.subjects.audit.events import FileAction, FileEvent, parse_samba_line
-from orchestrator.subjects.flusher.on_node.reports import CONTINUED, MARK
+from orchestrator.subjects.flusher.on_node.reports import CONTINUED, MARK, RIGHT_TO_SET_ACL
 
 BEGINNING = re.compile(rf"{MARK}\|(\d+)\|")
 CONTINUATION = re.compile(rf"{re.escape(CONTINUED)}(\d+)\|(.*)")
@@ -71,9 +71,11 @@ MOST_KNOWN_FILES = 20_000
 
 @define
 class EventReader:
-    """`mounts`: the path of each one by its name."""
+    """`mounts`: the path of each one by its name. `rights_changes`: gets each move, and each change of an ACL."""
 
     mounts: Mapping[str, str]
+    rights_changes: deque[FileEvent] = Factory(deque)
+    _may_set_acl: OrderedDict[tuple[int, str], None] = Factory(OrderedDict)
     _joiner: LineJoiner = Factory(LineJoiner)
     _deleters: Deleters = Factory(Deleters)
     _known_files: OrderedDict[str, None] = Factory(OrderedDict)
@@ -86,7 +88,24 @@ class EventReader:
     def read(self, lines: Iterable[str], now: float, guest: str) -> list[FileEvent]:
         """Return the events that are complete by now. `guest`: Samba's `guest account`."""
         parsed = (parse_samba_line(text, at, self.mounts, guest) for at, text in self._joiner.join(lines, now))
-        return list(without_repetitions(self._deleters.for_log(self._without_streams(filter(None, parsed)), now)))
+        events = self._without_acls(self._without_streams(filter(None, parsed)))
+        return list(without_repetitions(self._deleters.for_log(events, now)))
+
+    def _without_acls(self, events: Iterable[FileEvent]) -> Iterator[FileEvent]:
+        """Samba also reports the ACL that a new file inherits, but before the open. A client needs an open file."""
+        for event in events:
+            key = event.pid, event.path
+            if event.action is FileAction.MOVED or (event.action is FileAction.SET_ACL and key in self._may_set_acl):
+                self.rights_changes.append(event)
+            if event.access & RIGHT_TO_SET_ACL or (event.target and key in self._may_set_acl):
+                self._may_set_acl[event.pid, event.target or event.path] = None
+                self._may_set_acl.move_to_end((event.pid, event.target or event.path))
+            if event.action in (FileAction.MOVED, FileAction.DELETED):
+                self._may_set_acl.pop(key, None)
+            if len(self._may_set_acl) > MOST_KNOWN_FILES:
+                self._may_set_acl.popitem(last=False)
+            if event.action is not FileAction.SET_ACL:
+                yield event
 
     def _without_streams(self, events: Iterable[FileEvent]) -> Iterator[FileEvent]:
         """Samba writes a stream as FILE:STREAM, and a file that NFS has made can have such a name, too. So a name

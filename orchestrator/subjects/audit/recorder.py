@@ -27,7 +27,8 @@ DELETIONS = FileAction.DELETED, FileAction.DELETED_AT_CLOSE
 @define
 class Recorder:
     """`hear`: gets each batch of changes, and must not wait. `failure`: why the log cannot be written. `deleted`: the
-    latest paths that clients have deleted, for the recycle bin's keeper to take out."""
+    latest paths that clients have deleted, for the recycle bin's keeper to take out. `rights_changes`: the same for
+    `withdrawn_rights.py`."""
 
     settings: GuardSettings
     hear: Callable[[list[FileEvent]], None]
@@ -36,7 +37,8 @@ class Recorder:
         lambda self: {one.name: one.real_path for one in self.settings.mounts}, takes_self=True
     )
     failure: str = ""
-    deleted: deque[str] = Factory(lambda: deque(maxlen=10_000))
+    deleted: deque[str] = Factory(lambda: deque(maxlen=100_000))
+    rights_changes: deque[FileEvent] = Factory(deque)
 
     def path_in_mount(self, path: str) -> str:
         """Return an absolute path as an event has it."""
@@ -46,7 +48,7 @@ class Recorder:
         """Record for ever. Raises OSError if the reports cannot be read."""
         SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
         spool, log = Spool(SPOOL_FILE), AuditLog(LOG_DIR, self.settings.rules.audit_days)
-        settings_at, reader = -SETTINGS_SECONDS, EventReader(self.mounts)
+        settings_at, reader = -SETTINGS_SECONDS, EventReader(self.mounts, self.rights_changes)
         try:
             while True:
                 if is_due := time.monotonic() - settings_at >= SETTINGS_SECONDS:

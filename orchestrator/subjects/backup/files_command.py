@@ -26,6 +26,7 @@ from orchestrator.subjects.backup.get_back import (
     FileRestorePlan,
     NameSearch,
     backups_up_to,
+    first_plan,
     plan_file_restore,
     seconds_of,
     shown_path,
@@ -44,8 +45,9 @@ SEARCHING = "searching the backups"
 PLANNED = {
     "new": "bring back",
     "changed": "overwrite",
-    "unsure": "overwrite if the content or the ACL differs",
+    "unsure": "overwrite if it differs",
     "kept": "leave, as they are newer",
+    "closed": "close to all but administrators (see --old-rights)",
     "failed": "cannot restore",
 }
 NO_WAY_BACK = (
@@ -131,6 +133,7 @@ def _print_end_of_search(config: Config, search: NameSearch, place: str, *, is_p
     "Default, if PATH was deleted or with --to: the last backup that has it.",
 )
 @click.option("--to", metavar="PATH", help="Restore under this name, and leave PATH as it is.")
+@click.option("--old-rights", is_flag=True, help="Also restore owners and ACLs. That can open what was closed since.")
 @click.option("--plan", "only_plan", is_flag=True, help="Only show what would be restored. Changes nothing.")
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @place_name_option
@@ -141,22 +144,32 @@ def restore_files(
     path: str,
     time: str | None,
     to: str | None,
+    old_rights: bool,
     only_plan: bool,
     yes: bool,
     place: str,
     as_json: bool,
 ) -> int:
-    """Restore a file, a folder or a share from a backup, with owners and ACLs.
+    """Restore a file, a folder or a share from a backup. Nobody gets a right back that was withdrawn since.
 
     PATH begins with the name of a share or an export: files/letters/offer.odt
 
     It shows what it will do, and asks. With [versions], it takes a version before it overwrites anything. It replaces no
     file that a client has open, and deletes nothing. Users and passwords stay as they are."""
     config = require_backup_section(read_config(obj), place)
-    plan = anyio.run(run_with_busy_notice, "comparing the files", partial(_plan, config, path, to, time, place))
+    plan = anyio.run(
+        run_with_busy_notice,
+        "comparing the files",
+        partial(_plan, config, path, to, time, place, old_rights=old_rights),
+    )
     changes, when = plan.changes, format_time(seconds_of(plan.time))
     if not (as_json and (only_plan or yes)):
-        click.echo("\n".join((f"From the backup of {when}:", *_lines_of(changes, PLANNED))), err=as_json)
+        click.echo(
+            "\n".join(
+                (f"From the backup of {when}{plan.place and f' in {plan.place}'}:", *_lines_of(changes, PLANNED))
+            ),
+            err=as_json,
+        )
     if plan.overwrites and plan.versions is None:
         click.echo(NO_WAY_BACK, err=True)
     if plan.count and not only_plan:
@@ -174,7 +187,7 @@ def restore_files(
     elif not only_plan and changes["counts"].keys() & {"new", "changed"}:
         part = "only a part of " if "failed" in changes["counts"] else ""
         click.echo(f"Restored {part}{shown_path(to or path)} from the backup of {when}.")
-        click.echo("".join(f"{line}\n" for line in _lines_of(changes, ["failed"])), nl=False)
+        click.echo("".join(f"{line}\n" for line in _lines_of(changes, ["closed", "failed"])), nl=False)
     elif not only_plan or not plan.count:
         failed = _lines_of(changes, ["failed"] if plan.count else [])
         click.echo("\n".join(("Nothing is left that can be restored.", *failed)))
@@ -183,14 +196,17 @@ def restore_files(
     return StepFailedError.code if "failed" in changes["counts"] else 0
 
 
-async def _plan(config: Config, path: str, to: str | None, time: str | None, place: str) -> FileRestorePlan:
+async def _plan(
+    config: Config, path: str, to: str | None, time: str | None, place: str, *, old_rights: bool
+) -> FileRestorePlan:
     source, target = parse_path(config, path), None if to is None else parse_path(config, to)
     if target is not None and (source.mount != target.mount or not target.names or not source.names):
         raise ConfigError(f"with --to, both paths have to name a file or folder in the mount of {source.mount}")
     if time is not None:
         backups_up_to((), time)  # a mistake is reported before the nodes are asked
     async with connect_to_nodes(config, compare=False) as remote:
-        plan = await plan_file_restore(remote, source, target, time, place)
+        plan_from = partial(plan_file_restore, remote, source, target, time, with_old_rights=old_rights)
+        plan = await first_plan(plan_from, [place] if place else list(config.backup_places))
         if plan.count:
             await plan.require_room(remote)
         return plan

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from datetime import datetime
 from typing import Any
@@ -20,6 +20,7 @@ from orchestrator.subjects.backup.nodes import FILE_JOB_DIR, BackupNodes, NodeFa
 from orchestrator.subjects.backup.restore import follow_job
 from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions.files import guard_settings
+from orchestrator.subjects.versions.node_commands import run_on_node
 from orchestrator.subjects.versions.paths import PathInMount, format_time, parse_time
 from orchestrator.subjects.versions.reports import read_reports
 from orchestrator.subjects.versions.settings import GuardSettings
@@ -32,6 +33,7 @@ from states.subjects.backup.place import place_option
 from states.subjects.backup.record import JobOnNode
 from states.subjects.backup.restore import refuse_files_without_room
 from states.subjects.backup.table import FILE_RESTORE, FileRestoreState
+from states.subjects.versions.hidden import parse_hidings
 from states.subjects.versions.take import refuse_restore_without_room
 
 WORK = "the restore"
@@ -40,6 +42,10 @@ STOP_SECONDS = 60
 SHOWN_SIMILAR, MOST_FOUND = 5, 100
 Changes = dict[str, Any]
 """`counts`, `listed` and `written_bytes`, as the node has sent them."""
+
+
+class NotInBackupError(ConfigError):
+    """One place has no backup with the path."""
 
 
 def shown_path(path: str) -> str:
@@ -141,7 +147,8 @@ class FileRestorePlan:
     def arguments(self) -> tuple[str, ...]:
         """The words with which the command finishes this restore."""
         source, target = (place.typed for place in (self.source, self.target))
-        return source, "--at", self.time, *(("--to", target) if self.job["is_copy"] else ()), *place_option(self.place)
+        more = (*("--to", target) * self.job["is_copy"], *("--old-rights",) * self.job["with_old_rights"])
+        return source, "--at", self.time, *more, *place_option(self.place)
 
     async def require_room(self, remote: NodeScriptRunner) -> None:
         """Raise RefusedError if the file system or a pool of the versions lacks the room."""
@@ -175,6 +182,7 @@ class FileRestorePlan:
         async def fetch_and_place() -> None:
             running.leaves_work = True
             where = {"mount": config.mounts[mount], "hidden": HIDDEN_FOLDERS, "overwrites": self.overwrites}
+            where["withdrawn"] = await self._withdrawn_paths(site, node)
             state = await nodes.start_job(node, "file-restore", about_files=True, **self.job, **where)
             await running.works_as(state["pid"])
             done.update(_as_typed(self.target, await _await_result(nodes, node, show_everywhere)))
@@ -187,6 +195,14 @@ class FileRestorePlan:
         async with running_job(site, job, facts, resource) as running:
             await running.follow(FILE_RESTORE, state, None, works)
         return done
+
+    async def _withdrawn_paths(self, site: JobSite, node: str) -> list[tuple[str, ...]]:
+        """Only the guard of the versions hears of withdrawn rights. A backup may be older than all versions."""
+        if self.versions is None:
+            return []
+        rows = parse_hidings(await run_on_node(site.remote.transport, node, "list the withdrawn rights", "hidden"))
+        own = (one for one in rows if one.is_hidden and one.until and one.mount == self.source.mount)
+        return [one.names for one in own if one.at >= seconds_of(self.time)]
 
 
 async def _await_result(nodes: BackupNodes, node: str, show: Callable[[JobOnNode], None]) -> Changes:
@@ -211,8 +227,30 @@ def _as_typed(target: PathInMount, changes: Changes) -> Changes:
     return changes | {"listed": [(kind, target.as_typed(path), why) for kind, path, why in changes["listed"]]}
 
 
+async def first_plan(plan_from: Callable[[str], Awaitable[FileRestorePlan]], places: Sequence[str]) -> FileRestorePlan:
+    """Return the plan of the first place that has the path. If none has, raise the error of the first one, with the
+    places that could not be asked."""
+    errors: dict[str, ConfigError | StepFailedError] = {}
+    for place in places:
+        try:
+            return await plan_from(place)
+        except (NotInBackupError, StepFailedError) as error:
+            errors[place] = error
+    first = errors[places[0]]
+    unasked = [place for place in places[1:] if isinstance(errors[place], StepFailedError)]
+    if unasked and isinstance(first, NotInBackupError):
+        raise NotInBackupError(f"{first}\n  These places could not be asked: {', '.join(unasked)}")
+    raise first
+
+
 async def plan_file_restore(
-    remote: NodeScriptRunner, source: PathInMount, to: PathInMount | None, time: str | None, place: str
+    remote: NodeScriptRunner,
+    source: PathInMount,
+    to: PathInMount | None,
+    time: str | None,
+    place: str,
+    *,
+    with_old_rights: bool = False,
 ) -> FileRestorePlan:
     """Compare a path with the last backup up to `time`, or else with that of its unfinished restore, or with the last
     one that has the path. Raises ConfigError and StepFailedError."""
@@ -224,14 +262,16 @@ async def plan_file_restore(
     backups = [one for one in (await nodes.list_backups(node)).values() if mount in one["ids"]]
     if not (backups := backups if time is None else backups_up_to(backups, time)[-1:]):
         when = f" of {time} or before" if time else ""
-        raise ConfigError(f"there is no backup{when}.\n  To list them: orchestrate backups list")
+        raise NotInBackupError(f"there is no backup{when}.\n  To list them: orchestrate backups list")
     question = {"typed": source.names, "to": to and to.names, "must_be_gone": time is None and to is None}
     where = {"mount_name": mount, "mount": config.mounts[mount], "hidden": HIDDEN_FOLDERS}
+    question["with_old_rights"] = with_old_rights
     found = await nodes.call(
         node, WORK, "plan_restore", about_files=True, limit=SEARCH_SECONDS, backups=backups, **question, **where
     )
     if found["outcome"] != "planned":
-        raise ConfigError(_why_not_planned(found, source, to or source, backups[0]["time"] if time else None))
+        refusal = NotInBackupError if found["outcome"] == "missing" else ConfigError
+        raise refusal(_why_not_planned(found, source, to or source, backups[0]["time"] if time else None))
     versions = guard_settings(config)
     has_versions = versions is not None and any(one.name == mount for one in versions.mounts)
     changes = _as_typed(to or source, found["changes"])

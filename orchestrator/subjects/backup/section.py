@@ -15,6 +15,8 @@ from orchestrator.text.redact import UNREAD_PREFIX
 
 LOGIN_IN_URL = re.compile(r"(?<=://)[^/:]*:(.*)@")
 MISREAD_REPOSITORIES = {
+    r"/dev/(?!shm/)": "a folder was expected, and no device. Mount the disk, and name a folder on it: orchestrate explain usb",
+    r"//[^/]": "a folder was expected, and no SMB share. Use sftp:USER@HOST:/FOLDER, or mount the share and name its folder",
     r"rest:https?://.*([^\w.~!$&'()*+,;=:@%-]|%(?![0-9A-Fa-f]{2})).*@": (
         "percent-encoding was expected in the login, such as %2F for / and %25 for %, and %40 for an @ after the host"
     ),
@@ -23,7 +25,8 @@ MISREAD_REPOSITORIES = {
         "sftp:USER@HOST:/FOLDER was expected, or with a port or an IPv6 address sftp://USER@HOST:PORT//FOLDER"
     ),
 }
-"""restic takes a part of these for the host, the port or the folder, and its errors would then quote the password."""
+"""restic takes the first two for folders on the node. Of the others, it takes a part for the host, the port or the
+folder, and its errors would then quote the password."""
 BACKUP_TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ"
 S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 

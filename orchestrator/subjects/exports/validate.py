@@ -11,6 +11,7 @@ from orchestrator.config.file_server import place_problems
 from orchestrator.config.sections import Config
 from orchestrator.config.unfit_characters import describe_unfit_character
 from orchestrator.subjects.exports.section import ExportSection
+from orchestrator.subjects.shares.access import lies_in
 from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.shares.validate import MOST_FOLDER_BYTES
 
@@ -43,6 +44,19 @@ def warnings(config: Config) -> Iterator[str]:
         for key, clients in (("read", export.read), ("write", export.write)):
             for client in (one for one in clients if re.fullmatch(r"([0-9]+\.){3}[^.]*[A-Za-z][^.]*", one)):
                 yield f'export.{name}.{key}: {client!r} is read as a host name. Write a network like "192.0.2.0/24"'
+        if (root := _nfs4_root(config)) and not lies_in(config, export, config.export[root]):
+            yield f"export.{name}.path: NFS 4 does not reach it, because fsid=0 makes the export {root} the root. Remove fsid=0"
+
+
+def _nfs4_root(config: Config) -> str:
+    return next((name for name, one in config.export.items() if {"fsid=0", "fsid=root"} & set(one.option_list)), "")
+
+
+def path_to_mount(config: Config, export: ExportSection) -> str:
+    """Return the path that clients mount. In NFS 4, it begins at an export with fsid=0, as exports(5) says."""
+    if (root := config.export.get(_nfs4_root(config))) is None or not lies_in(config, export, root):
+        return config.folder_of(export)
+    return "/" + "/".join(export.folder_names[len(root.folder_names) :])
 
 
 def _server_problems(config: Config, export: ExportSection) -> Iterator[str]:

@@ -1,10 +1,10 @@
-"""The job that copies an old server's files. The node that serves runs `on_node.py`."""
+"""The job that copies an old server's files. The node that serves runs `on_node/calls.py`."""
 
 from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
 from attrs import field, frozen
@@ -18,16 +18,20 @@ from orchestrator.remote_command import CommandEffect
 from orchestrator.run.job import JobSite, running_job
 from orchestrator.subjects.contents.node_programs import follow_on_node
 from orchestrator.subjects.contents.trees import look_at_trees
-from orchestrator.subjects.shares.section import SHARES_GID, STATE_FOLDER
-from orchestrator.subjects.versions.paths import PathInMount
+from orchestrator.subjects.move_in.on_node.calls import Request
+from orchestrator.subjects.move_in.on_node.merge import DELETED, REPLACED
+from orchestrator.subjects.shares.section import STATE_FOLDER
+from orchestrator.subjects.versions.files import guard_settings
+from orchestrator.subjects.versions.paths import PathInMount, format_time
+from orchestrator.subjects.versions.take import take_version
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.machines.requests import MOVE_IN
 from states.model.job import JobKind
 
-ON_NODE = "orchestrator.subjects.move_in.on_node"
+ON_NODE = "orchestrator.subjects.move_in.on_node.calls"
 SHARE = re.compile(r"(?:smb:)?[/\\]{2}([\w.:-]+[/\\].+)", re.DOTALL)
 LOGIN = re.compile(r"(?:\w[\w.-]*@)?(?:\w[\w.-]*|\[[\da-fA-F:.]+\]):(?!:).+", re.DOTALL)
-PACKAGES = {"rsync": "rsync", "mount.cifs": "cifs-utils"}
+PACKAGES = {"rsync": "rsync", "mount.cifs": "cifs-utils", "rpcclient": "smbclient"}
 INSTALL_SECONDS = 1800.0
 
 
@@ -41,7 +45,7 @@ class Source:
 
     @property
     def is_share(self) -> bool:
-        """Whether it is read over SMB, which brings no owners and rights."""
+        """Whether it is read over SMB."""
         return self.place.startswith("//")
 
     @property
@@ -67,47 +71,79 @@ def parse_source(text: str, user: str) -> Source:
 
 
 @frozen
-class Copied:
-    """`found`: names at the source. `newer_here`: files that were left, because they are newer on the pair.
-    `spared`, `own_rights` and `converted`: see `source_list.py`, `own_rights.py` and `apple_double.py`. `errors`: the
-    first ones, if some files could not be copied."""
+class Merged:
+    """What a copy has done, or would do. `counts`: by the actions of `on_node/merge.py`. `names`: the first paths of each
+    action, and the name that the old server's side of a conflict has got. `why_closed`: why no ACL could be read.
+    `errors`: the first ones, if some files could not be copied."""
 
-    found: int = 0
-    copied: int = 0
-    deleted: int = 0
-    spared: int = 0
-    newer_here: int = 0
-    own_rights: int = 0
-    converted: int = 0
-    errors: Sequence[str] = ()
+    counts: Mapping[str, int]
+    names: Sequence[Sequence[str]]
+    why_closed: str
+    unknown_accounts: Sequence[str]
+    errors: Sequence[str]
+
+    def count(self, *actions: str) -> int:
+        """Return how many files have one of these actions."""
+        return sum(self.counts.get(one, 0) for one in actions)
+
+    @property
+    def destroys(self) -> bool:
+        """Whether a file on the pair is replaced or deleted."""
+        return bool(self.count(REPLACED, DELETED))
 
 
-async def move_in(site: JobSite, source: Source, target: PathInMount, show: Callable[[int, int], None]) -> Copied:
-    """Raises LeaseHeldError and StepFailedError."""
-    config, transport = site.remote.config, site.remote.transport
-    node = (await look_at_trees(config, transport)).require_live(target.mount).node
-    await _require_programs(site, node, ["rsync", *["mount.cifs"] * source.is_share])
-    arguments = source.place, target.typed, *(("--user", source.user) if source.user else ())
-    job = site.new_job(JobKind.MOVE_IN, node, arguments=arguments)
-    resource = config.above_drbd[target.mount].resource
-    async with running_job(site, job, await look_at_all_nodes(site.remote), resource) as running:
+@frozen
+class MoveIn:
+    """`opens_unknown`: what has unknown rights gets those of its folder. `with_deleted`: what was deleted on the pair
+    comes again."""
 
-        def on_progress(done: int, total: int) -> None:
-            running.leaves_work = running.leaves_work or done > 0
-            running.show_percent(100 * done / total)
-            show(done, total)
+    source: Source
+    target: PathInMount
+    opens_unknown: bool = False
+    with_deleted: bool = False
 
-        request = {
-            "source": source.place,
-            "user": source.user,
-            "gid": SHARES_GID,
-            "has_streams": bool(config.samba.streams),
-            "password_file": await _send_password(site, node, source),
-        }
-        place = {"mount": target.mount_path, "names": target.names, "state_folder": STATE_FOLDER}
-        argv = node_program_argv(ON_NODE, "copy", json.dumps(request | place))
-        copy = partial(follow_on_node, transport, node, "copy the files", argv, CommandEffect.IDEMPOTENT, on_progress)
-        return Copied(**await running.take(MOVE_IN, node, copy))
+    async def preview(self, site: JobSite) -> Merged:
+        """Return what the copy would do. It installs rsync if that is missing. Raises StepFailedError."""
+        node = await self._serving_node(site)
+        await _require_programs(site, node, ["rsync", *["mount.cifs", "rpcclient"] * self.source.is_share])
+        return await self._call(site, node, "preview", lambda *_: None)
+
+    async def carry_out(self, site: JobSite, plan: Merged, show: Callable[[int, int], None]) -> Merged:
+        """Take a version if `plan` destroys a file, and copy. Raises RefusedError, LeaseHeldError and StepFailedError."""
+        config, source, node = site.remote.config, self.source, await self._serving_node(site)
+        facts, versions = await look_at_all_nodes(site.remote), guard_settings(config)
+        if plan.destroys and versions is not None and (taken := await take_version(site, versions, facts)):
+            site.watch.show_message(f"The files as they are now stay in the version of {format_time(taken.at)}.")
+        options = *("--user", source.user) * bool(source.user), *["--open-unknown"] * self.opens_unknown
+        arguments = source.place, self.target.typed, *options, *["--with-deleted"] * self.with_deleted
+        job = site.new_job(JobKind.MOVE_IN, node, arguments=arguments)
+        async with running_job(site, job, facts, config.above_drbd[self.target.mount].resource) as running:
+
+            def on_progress(done: int, total: int) -> None:
+                running.leaves_work = running.leaves_work or done > 0
+                running.show_percent(100 * done / total)
+                show(done, total)
+
+            return await running.take(MOVE_IN, node, partial(self._call, site, node, "copy", on_progress))
+
+    async def _serving_node(self, site: JobSite) -> str:
+        return (await look_at_trees(site.remote.config, site.remote.transport)).require_live(self.target.mount).node
+
+    async def _call(self, site: JobSite, node: str, word: str, show: Callable[[int, int], None]) -> Merged:
+        request = Request(
+            self.source.place,
+            self.source.user,
+            await _send_password(site, node, self.source),
+            self.target.mount_path,
+            list(self.target.names),
+            STATE_FOLDER,
+            bool(site.remote.config.samba.streams),
+            self.opens_unknown,
+            self.with_deleted,
+        )
+        argv = node_program_argv(ON_NODE, word, json.dumps(request._asdict()))
+        effect = CommandEffect.IDEMPOTENT
+        return Merged(**await follow_on_node(site.remote.transport, node, "copy the files", argv, effect, show))
 
 
 async def _require_programs(site: JobSite, node: str, programs: list[str]) -> None:

@@ -139,7 +139,7 @@ def _unused_group(pair: NewPair, wished: str) -> str:
 
 def _resource_table(pair: NewPair, **keys: Value) -> str:
     disk = f"/dev/{_unused_group(pair, 'pair')}/r0"
-    return _table("resource.r0", disk=disk, verify_alg="crc32c", shared_secret=pair.drbd_secret, **keys)
+    return _table("resource.r0", disk=disk, verify_alg="sha256", shared_secret=pair.drbd_secret, **keys)
 
 
 def _samba_table(**keys: Value) -> str:

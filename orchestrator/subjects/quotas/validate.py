@@ -20,6 +20,10 @@ def mistakes(config: Config) -> Iterator[str]:
     for key, size in sizes.items():
         if size != NO_LIMIT and not SIZE.fullmatch(size):
             yield f'{key}: a size such as "500M", "20G" or "2T" was expected, or "{NO_LIMIT}", found {size!r}'
+    spelt: dict[str, str] = {}
+    for name, size in config.quota.users.items():
+        if config.quota.users[first := spelt.setdefault(name.lower(), name)] != size:
+            yield f"quota.users.{name}: {first} is the same user to Samba, and has another limit. Remove one of the two"
     if config.quota != QuotaSection() and (not config.share or config.cluster.uses_cman):
         yield "quota: it needs a [share.NAME], and is not possible with profile rhcs"
     for name, share in config.share.items():

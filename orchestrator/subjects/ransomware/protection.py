@@ -47,8 +47,8 @@ TELL_AGAIN_SECONDS = 600.0
 
 @define
 class Protection:
-    """`versions`, `mounted`: what the guard has seen last. `limits_room`: writes can be stopped soon. `has_news`: the
-    guard's report is out of date."""
+    """`versions`, `mounted`: what the guard has seen last. `limits_room`: the file system's free room would mislead
+    clients. `has_news`: the guard's report is out of date."""
 
     settings: GuardSettings
     node: str

@@ -15,16 +15,19 @@ from pathlib import Path
 from attrs import Factory, define
 
 from orchestrator.subjects.placing.on_node import opened
+from orchestrator.subjects.placing.todays_rights import WHY_CLOSED
 from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
 from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.compare import find_damage
 from orchestrator.subjects.ransomware.samples import NewFiles, read_sample
 from orchestrator.subjects.ransomware.watch import LEAD_SECONDS
-from orchestrator.subjects.shares.section import STATE_FOLDER
-from orchestrator.subjects.versions.copy_back import FAILED, KEPT, Changes, CopyBack, folder_at, status_of
+from orchestrator.subjects.recycle.bin import Deleted, files_in, open_bin, put_back, would_be_opened
+from orchestrator.subjects.shares.section import BIN_NAMES, STATE_FOLDER
+from orchestrator.subjects.versions.copy_back import CLOSED, FAILED, KEPT, NEW, Changes, CopyBack, folder_at, status_of
+from orchestrator.subjects.versions.hiding import withdrawn_paths
 from orchestrator.subjects.versions.node_tools import read_note, replace_file, run, sync_paths
 from orchestrator.subjects.versions.places import whole_version
-from states.subjects.ransomware.damage import looks_saved_again, may_be_damaged, weigh_damage
+from states.subjects.ransomware.damage import FileSample, looks_saved_again, may_be_damaged, weigh_damage
 from states.subjects.ransomware.incident import RansomwareIncident, last_good_version
 
 REPORT_DELAY_SECONDS = 2.0
@@ -49,7 +52,7 @@ def _stopped_at(incident: RansomwareIncident) -> float:
 class Undo:
     """The plan for one mount. Paths are relative to it. `sources`: the version from which each one comes back.
     `leftovers`: each unreadable file that is removed, with the path that it has replaced. `kept`: files that stay as
-    they are, with the reason."""
+    they are, with the reason. `from_bin`: files whose last good state only the recycle bin has."""
 
     mount: str
     top: Path
@@ -57,6 +60,7 @@ class Undo:
     sources: dict[str, int] = Factory(dict)
     leftovers: dict[str, str] = Factory(dict)
     kept: dict[str, str] = Factory(dict)
+    from_bin: dict[str, Deleted] = Factory(dict)
 
     @property
     def _unfinished_file(self) -> Path:
@@ -85,6 +89,7 @@ class Undo:
             self._plan_by_comparison(compared, spared)
         begun = json.loads(read_note(self._unfinished_file) or "{}")
         self.sources |= {path: at for path, at in begun.items() if at in self.versions}
+        self.sources = {path: at for path, at in self.sources.items() if path not in self.from_bin}
         self.kept = {path: why for path, why in self.kept.items() if path not in self.sources | self.leftovers}
 
     def _touched_paths(self, incidents: Sequence[RansomwareIncident]) -> set[str]:
@@ -130,12 +135,36 @@ class Undo:
         sources = {path: self._version_before(path, at) for path, at in first_at.items()}
         for path in (path for path, at in sources.items() if at is None):
             new.add(path)
+        self._plan_from_bin(first_at, sources, new)
         moved_to = {first: last for last, first in first_names.items() if sources[last] is None}
         for path, version in sources.items():
             if version is not None:
                 self._plan_file(path, version, moved_to.get(path), new, _stopped_at(incident))
         for path in (path for path, at in sources.items() if at is None):
             self._plan_new_file(path, first_at[path])
+
+    def _plan_from_bin(self, first_at: dict[str, float], sources: dict[str, int | None], new: NewFiles) -> None:
+        """Ransomware that writes a new file deletes the original, which may be younger than any version."""
+        gone = {path: at for path, at in first_at.items() if _status(self.top, path) is None}
+        with open_bin(str(self.top)) as top:
+            folders = () if top is None else {tuple(path.split("/")[:-1]) for path in gone}
+            deleted = sorted(one for folder in folders for one in files_in(top or 0, folder, below=False))
+        for file in deleted:
+            path, kept = "/".join(file.former_names), "/".join((*BIN_NAMES, *file.names))
+            if path not in gone or path in self.from_bin or file.at < gone[path] - LOCK_OUT_SECONDS:
+                continue
+            sample, found = read_sample(self.top, kept), _status(self.top, kept)
+            if sample is None or found is None or not self._is_newer_and_good(path, sources[path], sample, found):
+                continue
+            self.from_bin[path] = file
+            if damage := new.damage_of(path, sample):
+                self.leftovers[damage.now_at] = path
+
+    def _is_newer_and_good(self, path: str, at: int | None, sample: FileSample, found: os.stat_result) -> bool:
+        if at is None or (before := read_sample(self._old_top(at), path)) is None:
+            return not sample.is_noise
+        was = _status(self._old_top(at), path)
+        return was is not None and was.st_mtime_ns != found.st_mtime_ns and looks_saved_again(before, sample)
 
     def _version_before(self, path: str, touched_at: float) -> int | None:
         """A version is dated a moment before its freeze, so the last one may have the damage already."""
@@ -172,40 +201,65 @@ class Undo:
         self.sources[path] = at
 
     def _plan_new_file(self, path: str, touched_at: float) -> None:
-        """An unreadable file may be all that is left of its original, so it goes only if a version has that."""
+        """An unreadable file may be all that is left of its original, so it goes only if a version or the bin has
+        that."""
         if (sample := read_sample(self.top, path)) is None or path in self.leftovers or path in self.kept:
             return
         original = path.rpartition(".")[0] if "." in path.rpartition("/")[2][1:] else ""
-        if not sample.has_format and original and (at := self._version_before(original, touched_at)) is not None:
+        if not sample.has_format and original in self.from_bin:
+            self.leftovers[path] = original
+        elif not sample.has_format and original and (at := self._version_before(original, touched_at)) is not None:
             self.leftovers[path] = original
             if _status(self.top, original) is None:
                 self.sources[original] = at
         else:
             self.kept[path] = f"it is unreadable, and {LOST}" if sample.is_noise else f"it is new: {LOST}"
 
-    def carry_out(self, changes: Changes, copier: Callable[[int, int], CopyBack], *, writes: bool) -> None:
+    def carry_out(self, changes: Changes, copier: Callable[..., CopyBack], *, writes: bool) -> None:
         """Count the changes. If `writes`, make them and flush them. `copier`: gets the open tops of a version and of the
-        mount."""
+        mount, and `withdrawn`."""
         if writes and self.sources:
             replace_file(self._unfinished_file, json.dumps(self.sources), durably=True)
         by_version: dict[int, list[tuple[str, ...]]] = defaultdict(list)
         for path, at in sorted(self.sources.items()):
             by_version[at].append(tuple(path.split("/")))
         with opened(str(self.top), os.O_RDONLY | os.O_DIRECTORY) as top:
-            copier(top, top).remove_each(self._leftovers_as_names())
+            copier(top, top).remove_each(self._leftovers_as_names(set(self.leftovers.values()) - self.from_bin.keys()))
             for at, paths in by_version.items():
                 with opened(str(self._old_top(at)), os.O_RDONLY | os.O_DIRECTORY) as old_top:
-                    copier(old_top, top).restore_each(paths)
+                    copier(old_top, top, withdrawn=withdrawn_paths(self.mount, at)).restore_each(paths)
+            copier(top, top).remove_each(self._leftovers_as_names(self._take_from_bin(changes, writes=writes)))
         for path, why in sorted(self.kept.items()):
             changes.add(KEPT, tuple(path.split("/")), why)
         if writes:
-            join_quotas(str(self.top), (path.split("/") for path in self.sources))
+            join_quotas(str(self.top), (path.split("/") for path in (*self.sources, *self.from_bin)))
             run("sync", "-f", str(self.top))  # first, because only the plan finds a file that a power cut has torn
             if FAILED not in changes.counts and self._unfinished_file.exists():
                 self._unfinished_file.unlink()
                 sync_paths(self._unfinished_file.parent)
 
-    def _leftovers_as_names(self) -> Iterator[tuple[str, ...]]:
+    def _take_from_bin(self, changes: Changes, *, writes: bool) -> set[str]:
+        """Return the paths that have come back. The bin may have given way since the plan."""
+        back, mount = set[str](), str(self.top)
+        withdrawn = withdrawn_paths(self.mount, 0) if self.from_bin else []
+        with open_bin(mount) as top:
+            for path, file in sorted(self.from_bin.items()) if top is not None else ():
+                names = file.former_names
+                closes = would_be_opened(mount, top or 0, file, names, withdrawn)
+                if writes and not put_back(mount, top or 0, file, names, 0, closes=closes):
+                    changes.add(FAILED, names, "the recycle bin has given way, or another file has that name now")
+                    continue
+                back.add(path)
+                changes.add(NEW, names)
+                if closes:
+                    changes.add(CLOSED, names, WHY_CLOSED)
+        return back
+
+    def _leftovers_as_names(self, originals: set[str]) -> Iterator[tuple[str, ...]]:
         for path in sorted(self.leftovers.keys() - self.sources.keys()):
-            if (found := _status(self.top, path)) is not None and stat.S_ISREG(found.st_mode):
+            if (
+                self.leftovers[path] in originals
+                and (found := _status(self.top, path)) is not None
+                and stat.S_ISREG(found.st_mode)
+            ):
                 yield tuple(path.split("/"))

@@ -1,7 +1,7 @@
 """The recycle bin of one mount. Runs on a node, as root, and follows no link.
 
-Samba moves a file there, so it keeps its owner and its rights, and its ctime is the time of the deletion. Only
-a dated copy has that time in its name.
+Samba moves a file there, so it keeps its owner and its rights, and its ctime is the time of the deletion. A dated
+copy has that time in its name. A file that was taken out of its quota belongs to root, and has both in an attribute.
 """
 
 from __future__ import annotations
@@ -12,25 +12,33 @@ import os
 import re
 import stat
 import time
-from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from types import MappingProxyType
 from typing import NamedTuple
 
+from orchestrator.subjects.placing import audience
+from orchestrator.subjects.placing.file_rights import read_rights, set_rights, unless_attribute_is_missing
 from orchestrator.subjects.placing.on_node import opened, rename_without_replacing
-from orchestrator.subjects.quotas.on_node.kernel import Quota
-from orchestrator.subjects.shares.section import BIN_NAMES, SHARES_GID, STATE_FOLDER
-from orchestrator.subjects.versions.copy_back import folder_at, status_of
+from orchestrator.subjects.placing.todays_rights import opened_along
+from orchestrator.subjects.shares.section import BIN_NAMES, STATE_FOLDER
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
+from orchestrator.subjects.versions.copy_back import READ, folder_at, status_of
+from orchestrator.subjects.versions.covers import is_within
 
 FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 LATER_COPY = re.compile(r"Copy #\d+ of (.+)", re.DOTALL)
 """What Samba calls a file whose name the bin has already."""
 DATED_COPY = re.compile(r"Copy #(\d{19}) of ")
 """Such a copy, with the nanosecond of its deletion as its number."""
+SET_ASIDE = re.compile(r"Copy #\d{19}")
+"""A folder for one file whose name is too long for any addition."""
+FORMER_OWNER = "trusted.orchestrate.deleted"
+"""The owner's number, and the time of the deletion."""
 LONGEST_NAME = 255
+LAST_BYTES = 16 << 20
+"""So much of the bin, but at most a hundredth of the file system, never gives way. It would free nothing to speak of."""
 LOW_SHARE, ENOUGH_SHARE = 0.15, 0.2
-"""Of a file system or a quota that is free. The bin gives way long before the warning that it is nearly full."""
+"""Of a file system that is free. The bin gives way long before the warning that it is nearly full."""
 
 Names = tuple[str, ...]
 
@@ -46,6 +54,8 @@ class Deleted(NamedTuple):
     @property
     def former_names(self) -> Names:
         """Its place in the mount."""
+        if len(self.names) > 1 and SET_ASIDE.fullmatch(self.names[-2]):
+            return (*self.names[:-2], self.names[-1])
         later = LATER_COPY.fullmatch(self.names[-1])
         return (*self.names[:-1], later[1] if later else self.names[-1])
 
@@ -88,52 +98,130 @@ def date_copies(mount: str, names: Names) -> None:
                     rename_without_replacing(folder, name, folder, dated)
 
 
+def take_in(mount: str, names: Names, limited: Container[int]) -> int:
+    """See to a path that a client has just deleted, and return the size of its last state. `limited`: the owners who
+    have a quota."""
+    with open_bin(mount) as top, ExitStack() as stack:
+        folder = None if top is None else stack.enter_context(folder_at(top, names[:-1]))
+        if folder is None:
+            return 0
+        copies = (f"Copy #{number} of {names[-1]}" for number in itertools.count(1))
+        is_long, size = len(os.fsencode(f"Copy #999 of {names[-1]}")) > LONGEST_NAME, 0
+        for name in itertools.chain([names[-1]], () if is_long else copies):
+            if (found := status_of(folder, name)) is None or stat.S_ISDIR(found.st_mode):
+                break
+            size = found.st_size
+            with suppress(FileNotFoundError):  # the other node may be at the same work
+                if found.st_uid in limited:
+                    _take_out_of_quota(folder, name, found)
+                if is_long:
+                    _set_aside(folder, name, found)
+        return size
+
+
+def _set_aside(folder: int, name: str, found: os.stat_result) -> None:
+    """Samba deletes a file for good if the bin has its name, and "Copy #1 of NAME" is too long."""
+    own = f"Copy #{found.st_ctime_ns:019}"
+    with suppress(FileExistsError):
+        os.mkdir(own, 0o700, dir_fd=folder)
+    with opened(own, FOLDER, folder) as aside:
+        rename_without_replacing(folder, name, aside, name)
+
+
+def _take_out_of_quota(folder: int, name: str, found: os.stat_result) -> None:
+    """A file with a further name is still in use."""
+    if stat.S_ISREG(found.st_mode) and found.st_nlink == 1:
+        with opened(name, READ, folder) as file:
+            os.setxattr(file, FORMER_OWNER, f"{found.st_uid} {_deleted_at(name, found)}".encode())
+            os.fchown(file, 0, -1)
+
+
 def _deleted_at(name: str, found: os.stat_result) -> float:
     dated = DATED_COPY.match(name)
     return min(int(dated[1]) / 1e9, found.st_ctime) if dated else found.st_ctime
 
 
-def _files_in(top: int, names: Names, *, below: bool) -> Iterator[Deleted]:
+def _describe(folder: int, names: Names, found: os.stat_result) -> Deleted:
+    if found.st_uid == 0:
+        with unless_attribute_is_missing(), suppress(FileNotFoundError):
+            path = f"/proc/self/fd/{folder}/{names[-1]}"
+            owner, at = os.getxattr(path, FORMER_OWNER, follow_symlinks=False).split()
+            return Deleted(float(at), names, found.st_size, int(owner))
+    return Deleted(_deleted_at(names[-1], found), names, found.st_size, found.st_uid)
+
+
+def files_in(top: int, names: Names, *, below: bool) -> Iterator[Deleted]:
+    """Yield what was deleted in a folder, and with `below` in its subfolders."""
     pending = [names]
     while pending:
+        files = []
         with folder_at(top, current := pending.pop()) as folder:
-            listed = [] if folder is None else os.listdir(folder)  # noqa: PTH208 - an open folder
-            found = {name: status_of(folder, name) for name in listed}
-        for name, one in found.items():
-            if one is not None and not stat.S_ISDIR(one.st_mode):
-                yield Deleted(_deleted_at(name, one), (*current, name), one.st_size, one.st_uid)
-            elif one is not None and below:
-                pending.append((*current, name))
+            for name in [] if folder is None else os.listdir(folder):  # noqa: PTH208 - an open folder
+                if (one := status_of(folder, name)) is not None and not stat.S_ISDIR(one.st_mode):
+                    files.append(_describe(folder or 0, (*current, name), one))
+                elif one is not None and (below or SET_ASIDE.fullmatch(name)):
+                    pending.append((*current, name))
+        yield from files
 
 
 def last_deleted(top: int, names: Sequence[str], since: float) -> list[Deleted]:
     """Return the last state of the file with that path, or of each file below it, if it was deleted after `since`."""
     path = tuple(names)
-    same = [one for one in _files_in(top, path[:-1], below=False) if path in (one.names, one.former_names)]
-    newest = {one.former_names: one for one in sorted(same or _files_in(top, path, below=True)) if one.at > since}
+    same = [one for one in files_in(top, path[:-1], below=False) if path in (one.names, one.former_names)]
+    newest = {one.former_names: one for one in sorted(same or files_in(top, path, below=True)) if one.at > since}
     return sorted(newest.values(), key=lambda one: one.names)
 
 
-def put_back(mount: str, top: int, file: Deleted, target: Names, replaces_until: float) -> bool:
+def put_back(
+    mount: str, top: int, file: Deleted, target: Names, replaces_until: float, *, closes: bool = False
+) -> bool:
     """Move a file out of the bin, and return whether that was done. A file in its place is replaced only if it was
-    written up to `replaces_until`, as one from a version of that time is."""
+    written up to `replaces_until`, as one from a version of that time is. `closes`: only administrators may open it."""
     with folder_at(top, file.names[:-1]) as source, opened(f"{mount}/.", FOLDER) as root, ExitStack() as stack:
         kept = status_of(source, file.names[-1])
         if source is None or kept is None:  # it has given way meanwhile
             return False
         folder = root
         for name in target[:-1]:
-            _make_folder_like_parent(folder, name, kept.st_uid)
+            _make_folder_like_parent(folder, name, file.owner)
             folder = stack.enter_context(opened(name, FOLDER, folder))
         present = status_of(folder, target[-1])
+        if present is not None and not (stat.S_ISREG(present.st_mode) and present.st_mtime <= replaces_until):
+            return False
+        if stat.S_ISREG(kept.st_mode):
+            _prepare_return(stack.enter_context(opened(file.names[-1], READ, source)), file.owner, closes=closes)
         if present is None:
             rename_without_replacing(source, file.names[-1], folder, target[-1])
-        elif stat.S_ISREG(present.st_mode) and present.st_mtime <= replaces_until:
-            os.rename(file.names[-1], target[-1], src_dir_fd=source, dst_dir_fd=folder)
         else:
-            return False
+            os.rename(file.names[-1], target[-1], src_dir_fd=source, dst_dir_fd=folder)
     _remove_empty_folders(top, file.names)
+    os.utime(top)  # so that the keepers count again
     return True
+
+
+def _prepare_return(file: int, owner: int, *, closes: bool) -> None:
+    """Samba heeds the stored ACL again once the file has its owner back."""
+    if os.fstat(file).st_uid != owner:
+        os.fchown(file, owner, -1)
+    with unless_attribute_is_missing():
+        os.removexattr(file, FORMER_OWNER)
+    if closes:
+        set_rights(file, audience.with_access_of(audience.closed_rights(is_folder=False), read_rights(file)))
+
+
+def would_be_opened(mount: str, top: int, file: Deleted, target: Names, closed_folders: Sequence[Names]) -> bool:
+    """Whether a file lay in one of these folders, and each client could open it at `target`. The bin keeps no folder's
+    rights."""
+    if not any(is_within(file.former_names[:-1], one) for one in closed_folders):
+        return False
+    with (
+        opened(f"{mount}/.", FOLDER) as root,
+        opened_along(root, target[:-1]) as folders,
+        opened_along(top, file.names) as kept,
+    ):
+        checks = [audience.posix_audience(one, audience.ENTER) for one in folders]
+        checks += [audience.posix_audience(one, audience.READ) for one in kept[len(file.names) - 1 :]]
+    return audience.is_no_wider([audience.ANY_CLIENT], checks)
 
 
 def _make_folder_like_parent(parent: int, name: str, owner: int) -> None:
@@ -151,31 +239,33 @@ def missing_bytes(mount: str, wanted_share: float) -> float:
     return (wanted_share * room.f_blocks - room.f_bavail) * room.f_frsize
 
 
-def missing_in_quotas(quotas: Mapping[int, Quota]) -> dict[int, float]:
-    """Return how much has to be freed for each owner whose quota is short of room. A file in the bin still counts."""
-    short = {uid: one for uid, one in quotas.items() if one.used > (1 - LOW_SHARE) * one.limit}
-    return {uid: one.used - (1 - ENOUGH_SHARE) * one.limit for uid, one in short.items()}
-
-
-def empty_bin(
-    mount: str, deleted_before: float, missing_by_owner: Mapping[int, float] = MappingProxyType({})
-) -> set[int]:
-    """Remove what is older, and then the oldest files while the file system, or their owner, is short of room. Returns
-    the owners who still are, and have nothing left in the bin."""
+def tidy_bin(mount: str, deleted_before: float, limited: Container[int] = ()) -> int:
+    """Remove what is older, and more while the file system is short of room. Take the files of the `limited` owners out
+    of their quotas. Returns the size of what is left."""
     with open_bin(mount) as top:
         if top is None:
-            return set(missing_by_owner)
+            return 0
         lacking = missing_bytes(mount, ENOUGH_SHARE) if missing_bytes(mount, LOW_SHARE) > 0 else 0
-        owner_lacks = defaultdict(float, missing_by_owner)
-        for file in sorted(_files_in(top, (), below=True)):
-            if file.at < deleted_before or lacking > 0 or owner_lacks[file.owner] > 0:
-                _remove(top, file.names)
-                lacking -= file.size
-                owner_lacks[file.owner] -= file.size
-    return {owner for owner, lacks in owner_lacks.items() if lacks > 0}
+        room, now = os.statvfs(mount), time.time()
+        files = sorted(files_in(top, (), below=True), key=lambda one: (one.at >= deleted_before, -_cost(one, now)))
+        left, last = sum(one.size for one in files), min(LAST_BYTES, room.f_blocks * room.f_frsize / 100)
+        for file in files:
+            if file.at < deleted_before or (lacking > 0 and left > last):
+                remove_from_bin(top, file.names)
+                lacking, left = lacking - file.size, left - file.size
+            elif file.owner in limited:
+                with folder_at(top, file.names[:-1]) as folder, suppress(FileNotFoundError):
+                    if (found := status_of(folder, file.names[-1])) is not None and found.st_uid in limited:
+                        _take_out_of_quota(folder or 0, file.names[-1], found)
+    return left
 
 
-def _remove(top: int, names: Names) -> None:
+def _cost(file: Deleted, now: float) -> float:
+    """A large file that was deleted long ago goes first, and a small, young one last."""
+    return file.size * (max(now - file.at, 0) + 60)
+
+
+def remove_from_bin(top: int, names: Names) -> None:
     """The other node may be at the same work."""
     with folder_at(top, names[:-1]) as folder, suppress(FileNotFoundError):
         if folder is not None:

@@ -67,6 +67,7 @@ def describe_samba_changes(old_text: str, new_text: str) -> Iterator[Change]:
             words = f"The share {name} now serves {options['path']}.{_left_behind(before, new.values())}"
             yield Change(words, needs_consent=True)
         yield from _access_changes(name, before, options)
+        yield from _other_losses(name, before, options)
         if _promises(before) - _promises(options):
             less_safe.append(name)
         if keys := tuple(key for key in _changed(before, options) if option_id(key) not in DOOR_OPTIONS):
@@ -79,6 +80,14 @@ def describe_samba_changes(old_text: str, new_text: str) -> Iterator[Change]:
         yield Change(f"Samba's settings for {_some(names)} change: {_some([f'`{key}`' for key in keys])}.")
     if old:
         yield from _server_changes(*(parse_ini_sections(text).get("global", {}) for text in (old_text, new_text)))
+
+
+def _other_losses(share: str, old: Options, new: Options) -> Iterator[Change]:
+    if new.get("smb encrypt") == "required" != old.get("smb encrypt"):
+        words = f"Clients that cannot encrypt, such as Windows 7 and old scanners, lose the share {share}."
+        yield Change(words, needs_consent=True)
+    if (own_bin := old.get("recycle:repository", "/")) != new.get("recycle:repository") and not own_bin.startswith("/"):
+        yield Change(f"Files that are deleted in {share} no longer go to {own_bin}.", needs_consent=True)
 
 
 def _promises(options: Options) -> set[str]:

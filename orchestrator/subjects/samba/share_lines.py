@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 
 from orchestrator.config import Config
 from orchestrator.subjects.flusher.samba_lines import has_flusher, takes_modules
+from orchestrator.subjects.recycle.samba_lines import PLACE_OPTIONS, has_our_bin
 from orchestrator.subjects.samba.vfs_modules import MODULE_OPTIONS, vfs_lines
 from orchestrator.subjects.shares.access import admins_of
 from orchestrator.subjects.shares.section import EVERY_USER, HIDDEN_FOLDERS, SHARES_GROUP, ShareSection, option_id
@@ -22,8 +23,11 @@ EVERYONE_SID, AUTHENTICATED_USERS_SID = "S-1-1-0", "S-1-5-11"
 
 
 def share_lines(config: Config, share: ShareSection) -> Iterator[str]:
-    """An option of the owner replaces ours, except that lists of modules and of hidden names are joined."""
+    """An option of the owner replaces ours, except that lists of modules and of names are joined, and that our bin keeps
+    its place."""
     options = dict(share.options)
+    if has_our_bin(config, share):
+        _take_option(options, *PLACE_OPTIONS, "recycle:exclude")
     yield f"path = {config.folder_of(share)}{'/%u' * share.private}"
     if share.private:  # Samba replaces a quotation mark in %u
         yield f"root preexec = /bin/sh {PRIVATE_FOLDER_SCRIPT} {shlex.quote(config.folder_of(share))} '%u'"
@@ -31,12 +35,13 @@ def share_lines(config: Config, share: ShareSection) -> Iterator[str]:
     if share.is_managed:
         yield from _access_lines(share, admins_of(config, share))
         yield from (f"force group = {SHARES_GROUP}", "create mask = 0660", "directory mask = 0770", "map archive = no")
+        yield "acl allow execute always = yes"  # Windows has no such bit, so a program from an old server would not run
     else:
         yield "read only = no"
     if share.quota:
         yield "inherit owner = unix only"
-    if takes_modules(config):
-        yield "smb encrypt = desired"
+    if takes_modules(config) and not admits_guests(share):  # Samba 4.17 would ask a guest to encrypt, who has no key
+        yield f"smb encrypt = {'required' if any(map(admits_guests, config.share.values())) else 'desired'}"
     yield from vfs_lines(config, share, _take_option(options, *MODULE_OPTIONS).replace(",", " ").split())
     if not share.folder_names and _hides_state(config):
         yield f"veto files = /{'/'.join(HIDDEN_FOLDERS)}/{_take_option(options, 'vetofiles').lstrip('/')}"
@@ -55,6 +60,12 @@ def guest_lines(config: Config) -> Iterator[str]:
 def has_guest_option(share: ShareSection) -> bool:
     """Whether the share's own `options` say something about guests."""
     return not {"guestok", "public"}.isdisjoint(map(option_id, share.options))
+
+
+def admits_guests(share: ShareSection) -> bool:
+    """While any share does, the server cannot demand signatures. The other shares then demand encryption."""
+    values = (value.strip().lower() for key, value in share.options.items() if option_id(key) in ("guestok", "public"))
+    return bool(share.guests) or any(one in ("yes", "true", "on", "1") for one in values)
 
 
 def _hides_state(config: Config) -> bool:

@@ -99,7 +99,8 @@ def vfs_lines(config: Config, share: ShareSection, own: Sequence[str]) -> Iterat
     [global]."""
     parts = [make(config, share) for make in PARTS]
     if _has_own_list(config, share):
-        own = [name for name in own if name not in _streams(config, share).modules]  # these work only in our order
+        ours = {name for part in parts for name in part.modules}
+        own = [name for name in own if name not in ours]  # these work only in our order
         clustered = ["fileid"] if config.samba.clustering == "ctdb" else []
         modules = dict.fromkeys((*clustered, *own, *(name for part in parts for name in part.modules)))
         yield f"vfs objects = {' '.join(modules)}"

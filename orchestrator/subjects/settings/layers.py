@@ -12,7 +12,8 @@ from orchestrator.layers.node_file import NodeFile, files_as_shell_arguments, re
 from orchestrator.layers.state_reader_helpers import DOWN, UP
 from orchestrator.subjects.setup.parse import read_config_files, written_files
 from orchestrator.subjects.shares.layers import tidy_stock_prefix
-from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP
+from orchestrator.subjects.shares.section import SHARES_GROUP
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
 from orchestrator.text.output_sections import OutputSections
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.facts import LayerFact

@@ -13,7 +13,8 @@ from attrs import frozen
 
 from orchestrator.config.sections import Config
 from orchestrator.subjects.exports.section import ExportSection
-from orchestrator.subjects.shares.section import EVERY_USER, SHARES_GID, ShareSection
+from orchestrator.subjects.shares.section import EVERY_USER, ShareSection
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
 
 
 class Right(IntEnum):

@@ -12,7 +12,8 @@ from orchestrator.layers.once_per_mount import once_per_mount_driver
 from orchestrator.subjects.samba.files import render_samba_conf
 from orchestrator.subjects.samba.vfs_modules import mounts_with_added_modules
 from orchestrator.subjects.shares.access import admins_of, has_writers
-from orchestrator.subjects.shares.section import SHARES_GID, SHARES_GROUP, ShareSection, option_id
+from orchestrator.subjects.shares.section import SHARES_GROUP, ShareSection, option_id
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
 
 
 def apply_shares_argv(config: Config, node: str, service: str) -> Call:

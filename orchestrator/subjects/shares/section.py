@@ -10,8 +10,7 @@ STATE_FOLDER = ".orchestrate"
 """At the top of a mount. It has the file server's own state, which no client may reach."""
 BIN_NAMES = (STATE_FOLDER, "bin")
 HIDDEN_FOLDERS = (STATE_FOLDER, ".ctdb", "lost+found")
-SHARES_GROUP, SHARES_GID = "smb-shares", 60999
-"""The number is stored with the files. Neither `groupadd` nor systemd gives it away by itself."""
+SHARES_GROUP = "smb-shares"
 EVERY_USER = "*"
 USUAL_ADMINS = "@admins"
 """The default of `admins` in [samba]. The group need not exist."""
@@ -24,8 +23,8 @@ NEW_PAIR_SAMBA_KEYS = {
 
 @frozen
 class ShareSection:
-    """[share.NAME]: A folder that Samba [serves](../guide/shares.md) as `NAME`. A share of a `[filesystem.NAME]` that
-    has `path` or `options`, and names no users, leaves its folder and its rights to you."""
+    """[share.NAME]: A folder that Samba [serves](../guide/shares.md) as `NAME`. A share of a `[filesystem.NAME]` whose
+    `options` decide who gets in, as `read only` and `valid users` do, leaves its folder and its rights to you."""
 
     filesystem: str = ""
     """The file system that has the folder. Empty: the only one. Values: a [filesystem.NAME]."""

@@ -15,7 +15,8 @@ from orchestrator.node_call import call_node, output_of
 from orchestrator.probes.kept_part import KeptPart, PartWork
 from orchestrator.probes.probe import Answer, Question
 from orchestrator.subjects.shares.access import admins_of, has_writers
-from orchestrator.subjects.shares.section import SHARES_GID, USUAL_ADMINS, ShareSection, option_id
+from orchestrator.subjects.shares.section import USUAL_ADMINS, ShareSection, option_id
+from orchestrator.subjects.shares.shares_gid import SHARES_GID
 from orchestrator.text.read_shell_scripts import PACKAGE
 from states.machines.kept_part import Difference, PartState
 from states.model.change import Change

@@ -136,13 +136,18 @@ def stored_descriptor(folder: int) -> Descriptor | None:
     blob = read_attribute(folder, WINDOWS_ACL)
     if not blob:
         return None
+    start = start_of_descriptor(blob)
+    is_valid = blob[0] != 4 or blob[12] != 1 or blob[start - 64 : start - 32] == posix_digest(folder)
+    return parse_descriptor(blob, start) if is_valid else None
+
+
+def start_of_descriptor(blob: bytes) -> int:
+    """Return where the security descriptor begins in Samba's attribute. In version 4, a digest stands before it."""
     if blob[0] in DESCRIPTOR_AT:
-        return parse_descriptor(blob, DESCRIPTOR_AT[blob[0]])
+        return DESCRIPTOR_AT[blob[0]]
     if blob[0] != 4:
         raise ValueError(f"its Windows ACL has the unknown version {blob[0]}")
-    digest_at = (blob.index(0, 78) + 4) // 4 * 4 + 8
-    is_valid = blob[12] != 1 or blob[digest_at : digest_at + 32] == posix_digest(folder)
-    return parse_descriptor(blob, digest_at + 64) if is_valid else None
+    return (blob.index(0, 78) + 4) // 4 * 4 + 8 + 64
 
 
 def is_stored_by_samba(blob: bytes) -> bool:

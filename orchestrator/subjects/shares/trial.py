@@ -15,7 +15,7 @@ from pathlib import PurePath
 from orchestrator.config import Config
 from orchestrator.layers.layer_driver_types import Call
 from orchestrator.node_call import ask_each, call_node, output_of
-from orchestrator.subjects.samba.share_lines import has_guest_option, share_lines
+from orchestrator.subjects.samba.share_lines import admits_guests, has_guest_option, share_lines
 from orchestrator.subjects.shares.section import ShareSection, option_id
 from orchestrator.subjects.shares.visit import SCRIPT as VISIT_SCRIPT
 from orchestrator.subjects.shares.visit import Visit
@@ -244,7 +244,8 @@ def _lines_of_share(config: Config, share: ShareSection, *, serves: bool) -> Ite
     smbd is in no domain, and a standby gets its accounts only when it takes over. Options with a colon are repeated,
     because Samba forgets them when the share's section begins again."""
     yield from (line for line in share_lines(config, share) if ":" in line.partition("=")[0])
-    yield from ("guest ok = yes", *OPEN_DOOR, *NO_COMMANDS)
+    as_for_clients = ("server smb encrypt",) if admits_guests(share) else ()
+    yield from ("guest ok = yes", *(one for one in OPEN_DOOR if not one.startswith(as_for_clients)), *NO_COMMANDS)
     forced = (value for key, value in share.options.items() if option_id(key) in ("forceuser", "forcegroup", "group"))
     if not serves or config.domain.realm or any(set(name) & set("%\\@") for name in forced):
         yield from NOBODY_FORCED

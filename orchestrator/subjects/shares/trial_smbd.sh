@@ -1,4 +1,4 @@
-# FOLDER [NAME PATH]..., and an smb.conf on stdin: starts an smbd that only this script can reach, and connects to each share. It runs in new namespaces.
+# FOLDER [NAME PATH]..., and an smb.conf on stdin: starts an smbd that only this script can reach, and reads the top folder of each share. It runs in new namespaces.
 # It ends with 1 if a share refuses, and with 2 if that could not be tried.
 folder=$1 result=0
 shift
@@ -19,20 +19,21 @@ all_open() { # [NAME PATH]...
 	local count="$(($# / 2))" commands='' said
 	while [ $# -ge 2 ]; do
 		case $1 in *[\"\;]*) return 1 ;; esac # smbclient cannot quote these
-		commands="${commands}tcon \"$1\";"
+		commands="${commands}tcon \"$1\";ls .;"
 		shift 2
 	done
 	said=$(timeout $((10 + count / 5)) smbclient -s /dev/null -U % '//127.0.0.1/IPC$' -c "$commands" 2>&1) &&
-		[ "$(printf '%s\n' "$said" | grep -c '^tcon to .* successful')" = "$count" ]
+		[ "$(printf '%s\n' "$said" | grep -c '^tcon to .* successful')" = "$count" ] && [ "${said#*NT_STATUS}" = "$said" ]
 }
 [ $# -le 2 ] || ! all_open "$@" || exit 0
 
 while [ $# -ge 2 ]; do
 	: >"$folder/log"
-	if ! said=$(smbclient -s /dev/null -U % -t 10 "//127.0.0.1/$1" -c exit 2>&1); then
+	if ! said=$(smbclient -s /dev/null -U % -t 10 "//127.0.0.1/$1" -c 'ls .' 2>&1); then
 		case $said in
 		*'tree connect failed: NT_STATUS_ACCESS_DENIED'* | *'tree connect failed: NT_STATUS_IO_TIMEOUT'*) ;; # says nothing about its users
-		*'tree connect failed: '*)
+		*'NT_STATUS_ACCESS_DENIED listing'* | *'NT_STATUS_IO_TIMEOUT listing'* | *'NT_STATUS_NO_SUCH_FILE listing'*) ;;
+		*'tree connect failed: '* | *NT_STATUS_*' listing'*)
 			printf '==refuses %s\n%s\n' "$1" "${said##*'tree connect failed: '}"
 			head -n 20 "$folder/log"
 			result=1 ;;

@@ -11,6 +11,7 @@ from orchestrator.config.sections import Config
 from orchestrator.config.stack_sections import LONGEST_SERVER_NAME
 from orchestrator.config.unfit_characters import describe_unfit_character
 from orchestrator.subjects.fencing.validate import CONTROL
+from orchestrator.subjects.recycle.samba_lines import bin_warning
 from orchestrator.subjects.shares.access import admins_of, overlap_warnings
 from orchestrator.subjects.shares.section import (
     EVERY_USER,
@@ -86,6 +87,8 @@ def warnings(config: Config) -> Iterator[str]:
             yield f"share.{name}: an accent in this name is a character of its own, so clients do not find it. Type it anew"
         for key in (one for one in share.options if option_with_spaces(one) != one):
             yield f'share.{name}.options.{key!r}: Samba ignores an option of this name. Write "{option_with_spaces(key)}"'
+        if warning := bin_warning(config, share):
+            yield f"share.{name}.options: {warning}"
         if not share.is_managed and (found := re.search(r"%[A-Za-z](?=\w)", share.path)):
             yield f"share.{name}.path: Samba may read {found[0]} as a variable, because of the '%' (percent sign)"
 
@@ -106,6 +109,11 @@ def why_no_new_share(name: str) -> str:
     if unfit := why_no_share_name(name, managed=True):
         return f"the name of a share was expected, {unfit}"
     return next(_path_problems(ShareSection(path=name, write=[EVERY_USER])), "").removeprefix("path: ")
+
+
+def can_be_managed(name: str, share: ShareSection) -> bool:
+    """Whether the name and the folder of a share with lists are fit for that."""
+    return not why_no_share_name(name, managed=True) and not any(_path_problems(share))
 
 
 def _path_problems(share: ShareSection) -> Iterator[str]:

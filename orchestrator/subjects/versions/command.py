@@ -26,8 +26,8 @@ from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError, failure
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.run.job import JobSite
-from orchestrator.subjects.recycle.restore import InBin, find_in_bin, take_from_bin
-from orchestrator.subjects.versions.copy_back import CHANGED, DELETED, FAILED, HIDDEN, KEPT, NEW
+from orchestrator.subjects.recycle.restore import InBin, count_in_bin, empty_bin, find_in_bin, take_from_bin
+from orchestrator.subjects.versions.copy_back import CHANGED, CLOSED, DELETED, FAILED, HIDDEN, KEPT, NEW
 from orchestrator.subjects.versions.files import guard_settings
 from orchestrator.subjects.versions.hide import hide, read_lists, unhide
 from orchestrator.subjects.versions.history_lines import history_lines
@@ -48,6 +48,7 @@ from orchestrator.text.sanitize import sanitize_text
 from states.model.job import JobKind
 from states.model.size_format import format_size
 from states.rules.jobs import time_of_unfinished_restore
+from states.subjects.versions.hidden import NO_VERSION
 from states.subjects.versions.problems import GuardReport
 from states.subjects.versions.room import PoolLevel, PoolUse, Snapshots
 from states.subjects.versions.take import refuse_restore_without_inodes, refuse_restore_without_room
@@ -62,6 +63,7 @@ PLANNED = {
     DELETED: "delete",
     KEPT: "leave, as they are newer",
     HIDDEN: "leave, as they are hidden (see --with-hidden)",
+    CLOSED: "close to all but administrators (see --old-rights)",
     FAILED: "cannot restore",
 }
 
@@ -334,7 +336,9 @@ def changes_to_json(changes: dict[str, Any]) -> dict[str, object]:
 def _print_restored(pair: VersionedPair, path: str, at: int, changes: dict[str, Any], in_bin: InBin) -> None:
     part = "only a part of " if FAILED in changes["counts"] else ""
     done = f"Restored {part}{shown(path)} from the version of {format_time(at)}."
-    click.echo("\n".join((done, *lines_of_changes(changes, {kind: PLANNED[kind] for kind in (HIDDEN, FAILED)}))))
+    click.echo(
+        "\n".join((done, *lines_of_changes(changes, {kind: PLANNED[kind] for kind in (HIDDEN, CLOSED, FAILED)})))
+    )
     if in_bin.count:
         click.echo(f"{_count(in_bin.count, 'file')} came from the recycle bin, which had the last state.")
     if pair.is_stopped:
@@ -361,7 +365,8 @@ def shown(path: str) -> str:
 @click.option(
     "--discard-newer", is_flag=True, help="If room is short: take no version first, and delete all later ones."
 )
-@click.option("--with-hidden", is_flag=True, help="Also restore hidden paths, with the rights that they had then.")
+@click.option("--with-hidden", is_flag=True, help="Also restore hidden paths.")
+@click.option("--old-rights", is_flag=True, help="Also restore owners and ACLs. That can open what was closed since.")
 @click.option("--plan", "only_plan", is_flag=True, help="Only show what would be restored. Changes nothing.")
 @yes_option
 @json_option
@@ -374,11 +379,12 @@ def restore(
     delete: bool,
     discard_newer: bool,
     with_hidden: bool,
+    old_rights: bool,
     only_plan: bool,
     yes: bool,
     as_json: bool,
 ) -> int:
-    """Restore a file, a folder or a share, with owners and ACLs.
+    """Restore a file, a folder or a share. Nobody gets a right back that was withdrawn since.
 
     PATH begins with the name of a share or an export: files/letters/offer.odt. You can also paste it from Windows,
     in single quotation marks.
@@ -393,7 +399,7 @@ def restore(
         async with open_pair(config) as pair:
             spelled, at, in_bin = await _find_source(pair, source, None if to is None else target, path, time)
             place = spelled if to is None else target
-            request = RestoreRequest(spelled, place, at or 0, delete, discard_newer, with_hidden)
+            request = RestoreRequest(spelled, place, at or 0, delete, discard_newer, with_hidden, old_rights)
             if at is None:
                 return pair, request, None, in_bin
             changes = await run_with_busy_notice("comparing the files", partial(request.compare, pair))
@@ -415,8 +421,20 @@ class _Manner(NamedTuple):
 
 
 def _take_from_bin(obj: dict[str, Path | None], config: Config, request: RestoreRequest, found: InBin) -> InBin:
-    take_out = partial(take_from_bin, source=request.source, target=request.target, since=found.since)
-    return carry_out_job(obj, config, take_out, notice="restoring") if found.count else found
+    take_out = partial(
+        take_from_bin,
+        source=request.source,
+        target=request.target,
+        since=found.since,
+        with_old_rights=request.with_old_rights,
+    )
+    taken = carry_out_job(obj, config, take_out, notice="restoring") if found.count else found
+    if taken.closed:
+        click.echo(
+            f"Closed to all but administrators, as their closed folder has gone: {_count(taken.closed, 'file')}",
+            err=True,
+        )
+    return taken
 
 
 def _restore_from_bin(
@@ -542,11 +560,12 @@ def list_hidden(obj: dict[str, Path | None], as_json: bool) -> int:
     lines, rows = [], []
     for one in lists.decisions:
         path, lacking = as_typed(config, one.path), lists.nodes_without(one)
-        if one.is_hidden:
-            lines.append(f"{format_time(one.at)}  {shown(path)}")
-            rows.append({"path": path, "at": one.at, "not_on": lacking})
+        if one.is_hidden and one.until != NO_VERSION:
+            withdrawn = f"  in versions up to {format_time(one.until)}, as a right was withdrawn" * bool(one.until)
+            lines.append(f"{format_time(one.at)}  {shown(path)}{withdrawn}")
+            rows.append({"path": path, "at": one.at, "until": one.until or None, "not_on": lacking})
         command = _command("hide" if one.is_hidden else "unhide", path)
-        lines += [f"{node} has missed a command. Type it again: {command}" for node in lacking]
+        lines += [f"{node} has missed a command. Type it again: {command}" for node in lacking if not one.until]
     lines = [*(lines or ["No path is hidden."]), *(f"{node} cannot be asked." for node in absent)]
     document = {"hidden": rows, "not_reached": absent}
     click.echo(json.dumps(document) if as_json else "\n".join(lines))
@@ -604,6 +623,25 @@ def _print_deleted(config: Config, deleted: dict[str, list[int]], *, as_json: bo
             click.echo(f"{node} has deleted {_count(len(deleted[node]), 'version')}.")
         else:
             click.echo(f"{node} cannot be reached. Type the same again when it is back.")
+
+
+@versions.command(name="empty-bin")
+@click.argument("path")
+@yes_option
+@json_option
+@click.pass_obj
+def empty_recycle_bin(obj: dict[str, Path | None], path: str, yes: bool, as_json: bool) -> int:
+    """Delete for good what the recycle bin has of a share, a folder or a file. Versions and backups keep it."""
+    config, _ = read_versions_config(obj)
+    place = parse_path(config, path)
+    found, _ = _on_pair(config, "reading the recycle bin", partial(count_in_bin, place=place))
+    if found.count and not yes:
+        confirm_or_abort(f"Delete {_count(found.count, 'file')} with {format_size(found.size / 1024)} for good?")
+    if found.count:
+        found = carry_out_job(obj, config, partial(empty_bin, place=place), notice="deleting")
+    done = f"Deleted {_count(found.count, 'file')} from the recycle bin."
+    click.echo(json.dumps({"deleted": found.count, "bytes": found.size}) if as_json else done)
+    return 0
 
 
 @versions.command()

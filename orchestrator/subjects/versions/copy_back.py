@@ -1,4 +1,4 @@
-"""Makes files what they were in a version, with their owners, ACLs, other attributes and times. Runs on a node, as root.
+"""Gives files the contents, streams and times that they had in a version. Runs on a node, as root.
 
 Clients may change any name at any moment. So each folder is opened from the one above it, and never through a link.
 A changed file is written under another name, which then replaces it, unless somebody has saved it meanwhile. A large
@@ -21,8 +21,16 @@ from typing import Protocol
 
 from attrs import Factory, define
 
-from orchestrator.subjects.placing.file_rights import read_rights, set_rights
+from orchestrator.subjects.placing.audience import with_access_of
+from orchestrator.subjects.placing.file_rights import (
+    UNFINISHED_MODE,
+    FileRights,
+    is_unfinished,
+    read_rights,
+    set_rights,
+)
 from orchestrator.subjects.placing.on_node import opened
+from orchestrator.subjects.placing.todays_rights import WHY_CLOSED, TodaysRights
 from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions.side_by_side import SideBySide
 
@@ -40,7 +48,7 @@ FATAL_ERRORS = (errno.ENOSPC, errno.EIO, errno.EROFS, errno.EPIPE)
 """They would hit every further file, too. EPIPE comes from the report of progress, if the command has ended."""
 READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
 NEW, CHANGED, DELETED, KEPT, FAILED = "new", "changed", "deleted", "kept", "failed"
-HIDDEN = "hidden"
+HIDDEN, CLOSED = "hidden", "closed"
 
 Names = tuple[str, ...]
 
@@ -101,9 +109,9 @@ def status_of(folder: int | None, name: str) -> os.stat_result | None:
         return None
 
 
-def _copy_rights(old: int, new: int) -> None:
-    if (wanted := read_rights(old)) != read_rights(new):
-        set_rights(new, wanted)
+def _give_rights(file: int, wanted: FileRights) -> None:
+    if wanted != read_rights(file):
+        set_rights(file, wanted)
 
 
 def _differing_runs(old: int, now: int | None) -> Iterator[tuple[int, bytes]]:
@@ -134,6 +142,8 @@ class CopyBack:
     and of the mount. `deletes`: also delete what the version lacks. `room`: None to change nothing, and only count the
     changes. `only_adds`: overwrite nothing, because no version would keep it. `holder_of`: returns who has a
     path open, or "". `began_at`: a file that has changed later is left alone, because no version has that change.
+    `withdrawn`: see TodaysRights. `with_old_rights`: owners and ACLs come back, too. `is_hidden`: whether a path of the
+    version has to stay out.
     """
 
     old_top: int
@@ -145,10 +155,15 @@ class CopyBack:
     holder_of: Callable[[str], str] = lambda _: ""
     changes: Changes = Factory(Changes)
     began_at: float = Factory(time.time)
+    withdrawn: Sequence[Names] = ()
+    with_old_rights: bool = False
+    is_hidden: Callable[[Names], bool] = lambda _: False
+    _source: Names = ()
+    _target: Names = ()
+    _todays: TodaysRights = Factory(lambda self: TodaysRights(self.old_top, self.top, self.withdrawn), takes_self=True)
     _first_names: dict[int, Names] = Factory(dict)  # of files with several names, by their inode in the version
     _unlinked: set[int] = Factory(set)  # inodes that have lost one of several names
     _threads: SideBySide = Factory(lambda self: SideBySide(THREADS if self.room else 0), takes_self=True)
-    _old_device: int = Factory(lambda self: os.fstat(self.old_top).st_dev, takes_self=True)
     _one_at_a_time: threading.Lock = Factory(threading.Lock)
 
     def run(self, source: Names, target: Names) -> Changes:
@@ -157,6 +172,9 @@ class CopyBack:
         self.changes.free_inodes = self._free_inodes()
         if source == target:
             self._make_missing_folders(source[:-1])
+        else:
+            self._source, self._target = source, target
+            self._todays = TodaysRights(self.old_top, self.top, self.withdrawn, copied=source)
         with folder_at(self.old_top, source[:-1]) as old_folder, folder_at(self.top, target[:-1]) as folder:
             old_name, name = (names[-1] if names else "." for names in (source, target))
             old = status_of(old_folder, old_name)
@@ -204,17 +222,20 @@ class CopyBack:
         for depth, name in enumerate(names, 1):
             with folder_at(self.old_top, names[:depth]) as old, folder_at(self.top, names[: depth - 1]) as above:
                 now = status_of(above, name)
-                if old is None or self._is_cover(os.fstat(old)) or (now is not None and stat.S_ISDIR(now.st_mode)):
+                is_folder = now is not None and stat.S_ISDIR(now.st_mode)
+                if old is None or (now is not None and is_folder and now.st_mode & 0o1777 != UNFINISHED_MODE):
                     continue
-                if now is not None:
+                if now is not None and not is_folder:
                     raise NotADirectoryError(
                         errno.ENOTDIR, "this is no folder now. Rename it, or use --to", "/".join(names[:depth])
                     )
                 self.changes.add(NEW, names[:depth])
+                rights = self._rights_for(old, names[:depth])
                 if self.room is not None and above is not None:
-                    os.mkdir(name, 0o700, dir_fd=above)
+                    if now is None:
+                        os.mkdir(name, UNFINISHED_MODE, dir_fd=above)
                     with opened(name, READ | os.O_DIRECTORY, above) as new:
-                        _copy_rights(old, new)
+                        _give_rights(new, rights)
 
     @contextmanager
     def _noting_failure(self, names: Names) -> Iterator[None]:
@@ -235,9 +256,16 @@ class CopyBack:
         if self.only_adds:
             raise FileExistsError(errno.EEXIST, "it has changed since the files were compared")
 
-    def _is_cover(self, old: os.stat_result) -> bool:
-        """Whether this stands in the place of a hidden path. Such a path would come back with its old rights."""
-        return old.st_dev != self._old_device
+    def _path_in_version(self, names: Names) -> Names:
+        return (*self._source, *names[len(self._target) :])
+
+    def _rights_for(self, old: int, names: Names) -> FileRights:
+        if self.with_old_rights:
+            return read_rights(old)
+        chosen = self._todays.choose(old, self._path_in_version(names))
+        if chosen.is_closed:
+            self.changes.add(CLOSED, names, WHY_CLOSED)
+        return chosen.rights
 
     def _names_in(self, folder: int) -> list[str]:
         """List a folder, without the server's own folders. Those hold the users and passwords, which must never go back
@@ -251,7 +279,7 @@ class CopyBack:
         if above is None:
             return
         with self._noting_failure(names), folder_at(old_above, [old_name]) as old, folder_at(above, [name]) as folder:
-            if old is None or folder is None or self._is_cover(os.fstat(old)):
+            if old is None or folder is None or self.is_hidden(self._path_in_version(names)):
                 return
             with os.scandir(old) as entries:
                 is_folder = {entry.name: entry.is_dir(follow_symlinks=False) for entry in entries}
@@ -289,7 +317,7 @@ class CopyBack:
         """Restore one name, and everything below it. `above` is None only while changes are counted."""
         with self._noting_failure(names):
             old, now = os.stat(old_name, dir_fd=old_above, follow_symlinks=False), status_of(above, name)
-            if self._is_cover(old):
+            if self.is_hidden(self._path_in_version(names)):
                 self.changes.add(HIDDEN, names)
                 return
             if above is not None and now is not None and stat.S_IFMT(now.st_mode) != stat.S_IFMT(old.st_mode):
@@ -317,18 +345,22 @@ class CopyBack:
     def _restore_folder(
         self, old_above: int, old_name: str, above: int | None, name: str, names: Names, *, is_new: bool
     ) -> None:
-        if is_new and self.room is not None:
-            self.room.before_writing(0)
-            os.mkdir(name, 0o700, dir_fd=above)
         with ExitStack() as stack:
             old = stack.enter_context(opened(old_name, READ | os.O_DIRECTORY, old_above))
-            is_there = self.room is not None or not is_new
-            folder = stack.enter_context(opened(name, READ | os.O_DIRECTORY, above)) if is_there else None
-            if folder is None or is_new or read_rights(old) != read_rights(folder):
+            folder = None if is_new else stack.enter_context(opened(name, READ | os.O_DIRECTORY, above))
+            if folder is None or self.with_old_rights or is_unfinished(folder):
+                rights = self._rights_for(old, names)
+            else:
+                rights = with_access_of(read_rights(folder), read_rights(old))
+            if is_new and self.room is not None:
+                self.room.before_writing(0)
+                os.mkdir(name, UNFINISHED_MODE, dir_fd=above)
+                folder = stack.enter_context(opened(name, READ | os.O_DIRECTORY, above))
+            if folder is None or is_new or rights != read_rights(folder):
                 if not is_new:
                     self._before_overwriting()
                 if folder is not None and self.room is not None:
-                    _copy_rights(old, folder)
+                    _give_rights(folder, rights)
                 self.changes.add(NEW if is_new else CHANGED, names)
             self._threads.for_each(
                 self._names_in(old), lambda inner: self._restore(old, inner, folder, inner, (*names, inner))
@@ -368,12 +400,7 @@ class CopyBack:
             if now is not None:
                 file = stack.enter_context(opened(names[-1], os.O_RDWR | READ if self.room else READ, above))
                 found = os.fstat(file)
-                is_alike = (was.st_size, was.st_mtime_ns, read_rights(old)) == (
-                    found.st_size,
-                    found.st_mtime_ns,
-                    read_rights(file),
-                )
-                if is_alike and not any(_differing_runs(old, file)):
+                if self._is_alike(old, file):
                     return
                 self._before_overwriting(names)
                 self._require_unsaved(found)
@@ -383,20 +410,28 @@ class CopyBack:
                 if is_another or copies:
                     stack.close()
                     old, file = stack.enter_context(opened(old_name, READ, old_above)), None
+            rights = self._rights_for(old, names)
             if self.room is None:
                 runs = () if file is None else _differing_runs(old, file)
                 self.changes.written_bytes += (
                     was.st_blocks * 512 if file is None else sum(len(data) for _, data in runs)
                 )
             elif now is not None and copies:
-                self._replace(old, above or 0, now, names, self.room)
+                self._replace(old, rights, above or 0, now, names, self.room)
             else:
                 if file is None and above is not None:
                     if now is not None:
                         self._remove_name(above, names[-1])
-                    file = stack.enter_context(opened(names[-1], os.O_RDWR | os.O_CREAT | os.O_EXCL, above))
-                self.write_in_place(old, file or 0, self.room)
+                    file = os.open(names[-1], os.O_RDWR | os.O_CREAT | os.O_EXCL, UNFINISHED_MODE, dir_fd=above)
+                    stack.callback(os.close, file)
+                self.write_in_place(old, rights, file or 0, self.room)
         self.changes.add(NEW if now is None else CHANGED, names)
+
+    def _is_alike(self, old: int, file: int) -> bool:
+        was, found, present = os.fstat(old), os.fstat(file), read_rights(file)
+        wanted = read_rights(old) if self.with_old_rights else with_access_of(present, read_rights(old))
+        seems_alike = (was.st_size, was.st_mtime_ns, wanted) == (found.st_size, found.st_mtime_ns, present)
+        return seems_alike and not any(_differing_runs(old, file))
 
     def _has_room_for_copy(self, size: int) -> bool:
         if self.room is None or size > MOST_COPIED_BYTES:
@@ -415,14 +450,16 @@ class CopyBack:
         if self.room is not None and is_later and found.st_ino not in self._unlinked:
             raise FileExistsError(errno.EEXIST, SAVED_MEANWHILE)
 
-    def _replace(self, old: int, above: int, now: os.stat_result, names: Names, room: RoomWatch) -> None:
+    def _replace(
+        self, old: int, rights: FileRights, above: int, now: os.stat_result, names: Names, room: RoomWatch
+    ) -> None:
         """The name of the copy is the same in each run, so the next one removes what a killed one has left."""
         name = names[-1]
         copy = f".restoring-{hashlib.sha256(os.fsencode(name)).hexdigest()[:16]}"
         self._remove_name(above, copy)
         try:
             with opened(copy, os.O_RDWR | os.O_CREAT | os.O_EXCL, above) as file:
-                self.write_in_place(old, file, room)
+                self.write_in_place(old, rights, file, room)
                 os.fsync(file)
             self._before_overwriting(names)
             if (last := status_of(above, name)) is not None and not _is_untouched(now, last):
@@ -434,12 +471,12 @@ class CopyBack:
         finally:
             self._remove_name(above, copy)
 
-    def write_in_place(self, old: int, file: int, room: RoomWatch) -> None:
-        """Give the open `file` the content, rights and times of the open file `old`. Only blocks that differ are
-        written."""
+    def write_in_place(self, old: int, rights: FileRights, file: int, room: RoomWatch) -> None:
+        """Give the open `file` these rights, and the content and times of the open file `old`. Only blocks that differ
+        are written."""
         was = os.fstat(old)
         room.before_writing(0)
-        _copy_rights(old, file)
+        _give_rights(file, rights)
         for offset, data in _differing_runs(old, file):
             room.before_writing(len(data))
             done = 0
@@ -451,7 +488,7 @@ class CopyBack:
         if (size := os.fstat(file).st_size) != was.st_size:
             os.ftruncate(file, was.st_size)
             room.after_freeing(max(size - was.st_size, 0))
-        _copy_rights(old, file)  # a write takes the set-user-ID bit away
+        _give_rights(file, rights)  # a write takes the set-user-ID bit away
         os.utime(file, ns=(was.st_atime_ns, was.st_mtime_ns))
 
     def _restore_link(

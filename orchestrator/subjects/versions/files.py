@@ -33,12 +33,18 @@ def guard_settings(config: Config) -> GuardSettings | None:
     if config.versions is None or not resource:
         return None
     mounts = (
-        VersionedMount(name, mount, config.logical_volume_of(name))
+        VersionedMount(name, mount, config.logical_volume_of(name), _nested_shares(config, name))
         for name, mount in config.mounts_on(resource).items()
     )
     volumes = {node: volume_of_disk(config.backing_disk_of(resource, node)) for node in config.storage_nodes}
     lists = tuple(dict.fromkeys(map(_own_invalid_users, config.share.values())))
     return GuardSettings(config.versions, volumes, tuple(mounts), resource, lists, config.samba.smb_conf)
+
+
+def _nested_shares(config: Config, mount: str) -> tuple[tuple[str, ...], ...]:
+    """A client can move a file from one share to another only through a share that has both."""
+    folders = {one.folder_names for one in config.shares_in(mount).values()}
+    return tuple(sorted(one for one in folders if any(one[:depth] in folders for depth in range(len(one)))))
 
 
 def guard_files(config: Config) -> dict[str, str]:

@@ -37,6 +37,7 @@ from orchestrator.subjects.versions.node_tools import (
 from orchestrator.subjects.versions.room_records import backup_snapshot_time, end_backup
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.store import ThinVolume, VersionStore, changing_versions
+from orchestrator.subjects.versions.withdrawn_rights import WithdrawnRights
 from orchestrator.subjects.versions.write_stop import WriteStop
 from orchestrator.supervisor.systemd_notify import notify
 from orchestrator.text.node_records import RECORD_PATHS
@@ -110,6 +111,7 @@ class PoolGuard:
     protection: Protection = Factory(lambda self: Protection(self.settings, self.node), takes_self=True)
     check: VersionCheck = Factory(lambda self: VersionCheck(self.protection), takes_self=True)
     hidden: HiddenExchange = Factory(lambda self: HiddenExchange(self.settings, self.node), takes_self=True)
+    withdrawn: WithdrawnRights = Factory(lambda self: WithdrawnRights(self.settings, self.node), takes_self=True)
     write_stop: WriteStop = Factory(lambda self: WriteStop(self.settings, self.node, self.protection), takes_self=True)
     bins: BinKeeper = Factory(lambda self: BinKeeper(self.settings), takes_self=True)
     _releasing: BackgroundWork = Factory(lambda: BackgroundWork(1))
@@ -148,7 +150,10 @@ class PoolGuard:
             if has_news or time.monotonic() >= self._report_at:
                 self._do_routine(volume)
             self.protection.turn()
+            self.withdrawn.turn(self.protection.recorder.rights_changes, self.protection.versions)
             self.hidden.turn()
+            if self.protection.recorder.deleted or self.bins.is_large:
+                self.bins.turn(self.protection.recorder.deleted, is_clock_doubted=self._is_clock_doubted())
             time.sleep(self._pause_seconds(volume))  # between two readings of the pool
 
     def _pause_seconds(self, volume: ThinVolume | None) -> float:
@@ -274,7 +279,9 @@ class PoolGuard:
         self._writable_bytes = (
             None if use is None else writable_bytes(use, there, time.time(), rules.protect_days, policy)
         )
-        protection.limits_room = self._writable_bytes is not None
+        if self._writable_bytes is None:
+            places.ROOM_FILE.unlink(missing_ok=True)
+        protection.limits_room = self._writable_bytes is not None or self.bins.is_large
 
     def _is_due(self) -> bool:
         every, now = self.settings.rules.every_hours, time.time()
@@ -292,7 +299,7 @@ class PoolGuard:
 
     def _write_report(self, volume: ThinVolume | None) -> None:
         own_work = self._releasing, self._resuming, self.write_stop, self._tidying
-        jobs = (*own_work, self.hidden, self._keeping_discards, self.bins.work)
+        jobs = (*own_work, self.hidden, self.withdrawn, self._keeping_discards, self.bins.work)
         failures = self._stop_failure, *(job.failure for job in jobs), self.protection.failure, self.check.failure
         standing = (evolve(one, touches=(), cut=(), examples=one.examples[:1]) for one in self.protection.incidents)
         report = {

@@ -9,7 +9,7 @@ from orchestrator.subjects.versions.covers import is_within
 from orchestrator.subjects.versions.node_commands import run_on_node
 from orchestrator.subjects.versions.pair import VersionedPair
 from orchestrator.subjects.versions.paths import PathInMount
-from states.subjects.versions.hidden import Hiding, decide, merge_hidings, parse_hidings
+from states.subjects.versions.hidden import NO_VERSION, Hiding, decide, merge_hidings, parse_hidings
 
 
 @frozen
@@ -29,7 +29,9 @@ class HiddenLists:
 
     def around(self, place: PathInMount) -> list[Hiding]:
         """The hidden paths that are this one, or a folder above it."""
-        hidden = (one for one in self.decisions if one.is_hidden and one.mount == place.mount)
+        hidden = (
+            one for one in self.decisions if one.is_hidden and one.mount == place.mount and one.until != NO_VERSION
+        )
         return [one for one in hidden if is_within(place.names, one.names)]
 
 
@@ -64,7 +66,9 @@ async def unhide(pair: VersionedPair, place: PathInMount, now: float) -> list[Hi
     own = [one for one in alike if is_within(place.names, one.names)]
     if not own:
         raise ConfigError("that path was not hidden by itself.\n  To list the hidden ones: orchestrate versions hidden")
-    await _tell_nodes(pair, [*known, *(decide(known, one.mount, one.names, now, is_hidden=False) for one in own)])
+    await _tell_nodes(
+        pair, [*known, *(decide(known, one.mount, one.names, now, is_hidden=False, until=one.until) for one in own)]
+    )
     return above
 
 

@@ -18,7 +18,10 @@ from orchestrator.subjects.versions.copy_back import Names
 from orchestrator.subjects.versions.node_tools import mount_points, read_note, replace_file
 from orchestrator.subjects.versions.peer import run_on_peer
 from orchestrator.subjects.versions.settings import GuardSettings
-from states.subjects.versions.hidden import Hiding, merge_hidings, parse_hidings
+from states.subjects.versions.hidden import Hiding, fewer_paths, merge_hidings, parse_hidings
+
+MOST_COVERS = 50
+"""For the withdrawn rights in one version. Each cover is a mount, and thousands of those slow systemd down."""
 
 
 def parse_list(text: str, whose: str) -> list[Hiding]:
@@ -35,8 +38,17 @@ def read_hidings() -> list[Hiding]:
 
 
 def hidden_paths(mount: str) -> list[Names]:
-    """Return the hidden paths of one file system. Raises NodeError."""
-    return [one.names for one in read_hidings() if one.is_hidden and one.mount == mount]
+    """Return the paths of one file system that the owner has hidden. Raises NodeError."""
+    return [one.names for one in read_hidings() if one.is_hidden and one.mount == mount and not one.until]
+
+
+def withdrawn_paths(mount: str, at: int) -> list[Names]:
+    """Return the paths of one file system to which a right has been withdrawn since that time. Raises NodeError."""
+    return [one.names for one in read_hidings() if one.is_hidden and one.mount == mount and one.until >= max(at, 1)]
+
+
+def _paths_to_cover(mount: str, at: int) -> list[Names]:
+    return [*hidden_paths(mount), *fewer_paths(withdrawn_paths(mount, at), MOST_COVERS)]
 
 
 @contextmanager
@@ -45,7 +57,7 @@ def place_to_mount(mount: str, at: int) -> Iterator[Path]:
     OSError."""
     version = places.version_folder(mount, at)
     with covers.changing():
-        if not (hidden := hidden_paths(mount)):
+        if not (hidden := _paths_to_cover(mount, at)):
             yield version
             return
         with covers.prepared_aside(version) as aside:
@@ -66,9 +78,8 @@ def learn(news: Iterable[Hiding]) -> list[Hiding]:
 @covers.changing()
 def follow_list() -> None:
     """Give each mounted version the covers of this node's list, and no others. Raises NodeError and OSError."""
-    places.COVERED_FILE.unlink(missing_ok=True)
     for mount, at in sorted(filter(None, map(places.version_of_folder, mount_points()))):
-        _follow(mount, at, hidden_paths(mount))
+        _follow(mount, at, _paths_to_cover(mount, at))
     replace_file(places.COVERED_FILE, read_note(places.HIDDEN_FILE))
 
 
@@ -107,9 +118,10 @@ class HiddenExchange:
 
     @property
     def digest(self) -> str:
-        """Of the list that this node's versions follow; empty if there is none."""
-        text = read_note(places.COVERED_FILE)
-        return text and hashlib.sha256(text.encode()).hexdigest()[:16]
+        """Of the owner's decisions that this node's versions follow; empty if there is none. Withdrawn rights differ
+        between the nodes for a moment whenever a client changes one."""
+        decisions = [one for one in parse_hidings(json.loads(read_note(places.COVERED_FILE) or "[]")) if not one.until]
+        return hashlib.sha256(json.dumps(decisions).encode()).hexdigest()[:16] if decisions else ""
 
     def turn(self) -> None:
         """Start what is due."""

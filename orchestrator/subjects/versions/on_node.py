@@ -10,7 +10,7 @@ import shutil
 import stat
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -94,20 +94,36 @@ class Commands:
         only_adds: bool = False,
         kept_at: int | None = None,
         with_hidden: bool = False,
+        with_old_rights: bool = False,
     ) -> object:
         """Restore `source` from the version `at` to `target`, and return the changes. Without `writes`, the changes are
         only counted. `kept_at`: when a version was taken for this restore. Files that were saved later are spared."""
         path = self._mount(mount).path
-        old_path = str((places.whole_version if with_hidden else places.version_folder)(mount, at))
-        if not with_hidden and any(covers.is_within(source, one) for one in hiding.hidden_paths(mount)):
-            raise NodeError("that path is hidden. With --with-hidden, it comes back with the rights that it had then")
+        old_path, hidden = str(places.whole_version(mount, at)), [] if with_hidden else hiding.hidden_paths(mount)
+
+        def is_hidden(names: Sequence[str]) -> bool:
+            return any(covers.is_within(names, one) for one in hidden)
+
+        if is_hidden(source):
+            raise NodeError("that path is hidden. To restore it all the same, add --with-hidden")
         with restoring(at) as on_progress, ExitStack() as stack:
             if old_path not in mount_points():
                 raise NodeError("it no longer has that version")
             _check_spelling([old_path], source)
             old_top, top = (stack.enter_context(opened(one, FOLDER)) for one in (old_path, path))
             room = PoolWatch(self.store, path) if writes else None
-            copier = CopyBack(old_top, top, deletes, room, on_progress, only_adds, FileHolders(path).holder_of)
+            copier = CopyBack(
+                old_top,
+                top,
+                deletes,
+                room,
+                on_progress,
+                only_adds,
+                FileHolders(path).holder_of,
+                withdrawn=hiding.withdrawn_paths(mount, at),
+                with_old_rights=with_old_rights,
+                is_hidden=is_hidden,
+            )
             copier.began_at = min(kept_at or copier.began_at, copier.began_at)
             changes = copier.run(tuple(source), tuple(target))
         if writes:

@@ -32,7 +32,7 @@ TRIMMED_FILE = NOTES_DIR / "trimmed"  # the bytes that the volume took of its po
 COVERS_LOCK_FILE = NOTES_DIR / "covering"  # locked while paths are hidden or shown
 COVERED_FILE = NOTES_DIR / "covered"  # the text of HIDDEN_FILE that the mounted versions follow
 ROOM_FILE = MOUNTS_DIR / ".room"  # the KiB that clients can write before a stop; while there can be one
-QUOTAS_FILE = MOUNTS_DIR / ".quotas"  # lines for free_room.sh: DEVICE share|user UID LIMIT-KIB FREE-KIB
+QUOTAS_FILE = MOUNTS_DIR / ".quotas"  # lines for free_room.sh: DEVICE share|user UID LIMIT-KIB FREE-KIB, DEVICE bin KIB
 
 STOPPED_FILE = Path(STATE, "writes-stopped.conf")  # "# NODE", then lines for each share; until `versions resume`
 LOST_FILE = Path(STATE, "versions-lost")  # when a protected version was last deleted

@@ -38,7 +38,8 @@ def weight_of(changes: Changes) -> int:
 @frozen
 class RestoreRequest:
     """What is to come back from the version `at`. `deletes`: also what that version lacks. `discards`: the owner gives
-    up what is overwritten, and all later versions. `with_hidden`: hidden paths come back, too."""
+    up what is overwritten, and all later versions. `with_hidden`: hidden paths come back, too. `with_old_rights`: so do
+    owners and ACLs."""
 
     source: PathInMount
     target: PathInMount
@@ -46,6 +47,7 @@ class RestoreRequest:
     deletes: bool
     discards: bool
     with_hidden: bool = False
+    with_old_rights: bool = False
 
     @property
     def arguments(self) -> tuple[str, ...]:
@@ -53,7 +55,7 @@ class RestoreRequest:
         source, target = (place.typed for place in (self.source, self.target))
         words = [source, "--at", format_time(self.at)]
         words += ["--to", target] if self.target != self.source else []
-        words += ["--with-hidden"] * self.with_hidden
+        words += ["--with-hidden"] * self.with_hidden + ["--old-rights"] * self.with_old_rights
         return (*words, *["--delete"] * self.deletes, *["--discard-newer"] * self.discards)
 
     async def compare(self, pair: VersionedPair) -> Changes:
@@ -107,7 +109,7 @@ class RestoreRequest:
     async def _call(
         self, pair: VersionedPair, progress: Callable[[dict[str, int]], None], *, writes: bool, **more: int
     ) -> Changes:
-        more |= {"with_hidden": True} if self.with_hidden else {}
+        more |= {"with_hidden": self.with_hidden, "with_old_rights": self.with_old_rights}
         changes: Changes = await run_on_node(
             pair.remote.transport,
             pair.serving_node(self.at),

@@ -12,11 +12,13 @@ from orchestrator.subjects.versions.section import VersionsSection
 
 @frozen
 class VersionedMount:
-    """A mounted file system that has versions. `volume`: "GROUP/VOLUME" if the file system lies on LVM above DRBD."""
+    """A mounted file system that has versions. `volume`: "GROUP/VOLUME" if the file system lies on LVM above DRBD.
+    `shares`: the folder of each share in it that lies in another share."""
 
     name: str
     path: str
     volume: str = ""
+    shares: tuple[tuple[str, ...], ...] = ()
 
     @property
     def real_path(self) -> str:
@@ -46,6 +48,8 @@ class GuardSettings:
     def from_json(cls, text: str) -> GuardSettings:
         """Parse the text that `to_json` returns."""
         found = json.loads(text)
-        mounts = tuple(VersionedMount(**one) for one in found["mounts"])
+        mounts = tuple(
+            VersionedMount(**one | {"shares": tuple(map(tuple, one.get("shares", ())))}) for one in found["mounts"]
+        )
         more = found.get("resource", ""), tuple(found.get("invalid_users", ())), found.get("smb_conf", "")
         return cls(VersionsSection(**found["rules"]), found["volumes"], mounts, *more)

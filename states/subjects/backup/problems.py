@@ -66,7 +66,7 @@ EXPLANATIONS = {
     ),
     BackupCause.FULL: (
         "the repository is full",
-        "give it more room, or delete old backups with `restic forget --prune`. `keep_days` in [backup] prevents this",
+        "give it more room, or set a lower `keep_days` in [backup], so that the next attempt deletes old backups",
     ),
     BackupCause.LOGIN_REFUSED: (
         "the login to the repository has failed",

@@ -25,13 +25,15 @@ UPDATES_NOT_INSTALLED = ProblemKind("updates-not-installed", Severity.WARNING)
 SUBJECT = "updates"
 DAY_SECONDS, RETRY_SECONDS = 86400, 1800
 MOST_DAYS = 3
+MOST_DAYS_BY_HAND = 14
+"""For nodes without automatic updates."""
 NO_OBSTACLE = frozenset(
     {
         UPDATES_NOT_INSTALLED.code,
         *("no-backup", "backup-failed", "backup-old", "backup-lacks-files"),
         *("trial-restore-failed", "trial-restore-old", "verify-overdue", "next-kernel"),
         *("no-alerts", "alerts-not-delivered", "ups-battery-worn", "ups-not-ready"),
-        *("file-system-full", "versions-short", "no-new-versions"),
+        *("file-system-full", "quota-nearly-full", "versions-short", "no-new-versions"),
     }
 )
 """Warnings that say nothing about whether either node can serve alone. Any other warning puts the update off."""
@@ -142,7 +144,7 @@ def why_pair_is_not_ready(goal: Goal, facts: ClusterFacts, alarms: Iterable[Prob
 def updates_problem(
     found: Sequence[HeldUpdates], why_nobody_installs: str, now: float, *, has_all: bool = True
 ) -> Problem | None:
-    """Return the alarm if updates that a node would have installed by itself do not get installed. `has_all`:
+    """Return the alarm if updates of the pair's daemons do not get installed. `has_all`:
     `found` is of every node."""
     waiting, setback = [one for one in found if one.packages], last_setback(found)
     packages = join_with_and(sorted({name for one in waiting for name in one.packages}))
@@ -151,7 +153,9 @@ def updates_problem(
     if setback is not None and setback.has_failed and not (has_all and is_settled(found)):
         what, seen = "the nightly update has failed", setback.why
     elif not any(one.is_automatic for one in waiting):
-        return None
+        if now - since <= MOST_DAYS_BY_HAND * DAY_SECONDS:
+            return None
+        seen = f"they have waited for {(now - since) // DAY_SECONDS:.0f} days, and the nodes have no automatic updates"
     elif not are_automatic(waiting):
         seen = f"{join_with_and([one.node for one in waiting if not one.is_automatic])} has no automatic updates"
     elif why_nobody_installs:

@@ -46,7 +46,7 @@ def why_verify_cannot_run(pair: Pair) -> tuple[str, str] | None:
         return "IO is suspended", "to see how to resume it: orchestrate status"
     lacking = nodes_without_verify_alg(pair)
     if lacking:
-        mend = f'write verify_alg = "crc32c" in [resource.{pair.wanted.name}], then: orchestrate up'
+        mend = f'write verify_alg = "sha256" in [resource.{pair.wanted.name}], then: orchestrate up'
         return f"verify-alg is not set on {' and '.join(lacking)}", mend
     return None
 

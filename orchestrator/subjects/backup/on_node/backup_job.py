@@ -13,6 +13,7 @@ import subprocess
 import time
 from collections.abc import Callable, Container, Iterable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -68,7 +69,14 @@ class Backup(NodeJob):
             if time.monotonic() > deadline:
                 return  # the caller has given way, so this counts as an interruption
             time.sleep(1)  # until the caller has left the views to the keeper
-        if not (self._attempt("backup", self._back_up) and self.record["backup"]["files"]):
+        may_expire = self.request["keep_days"] and self.record["trial_failure"] is None
+        if not self._attempt("backup", self._back_up):
+            if may_expire and re.search(
+                self.request["signs"]["full"], self.record["backup_failure"]["said"], re.IGNORECASE
+            ):
+                self._attempt("expiry", partial(self._expire, "--max-repack-size=0"))  # so that the next backup fits
+            return
+        if not self.record["backup"]["files"]:
             return
         if self.request["trial"]:
             self._attempt("trial", self._try_restore)
@@ -84,11 +92,13 @@ class Backup(NodeJob):
             self.keeper.communicate()
             del self.restic.environment["ORCHESTRATE_BACKUP"]
 
-    def _expire(self) -> dict[str, Any]:
+    def _expire(self, *options: str) -> dict[str, Any]:
         self._give_up_views()
         self.show("expire")
         limits = f"--limit-upload={self.request['upload_kib']}", f"--limit-download={self.request['download_kib']}"
-        expire_backups(self.restic, self._time, self.request["keep_days"], self.request["keep_months"], *limits)
+        expire_backups(
+            self.restic, self._time, self.request["keep_days"], self.request["keep_months"], *limits, *options
+        )
         return {}
 
     def _attempt(self, work: str, do: Callable[[], dict[str, Any]]) -> bool:

@@ -35,7 +35,7 @@ from orchestrator.subjects.backup.on_node.restic import Restic
 from orchestrator.subjects.clients.holders import FileHolders
 from orchestrator.subjects.placing.on_node import OPEN_FOLDER
 
-NEW, CHANGED, UNSURE, KEPT, FAILED = "new", "changed", "unsure", "kept", "failed"
+NEW, CHANGED, UNSURE, KEPT, CLOSED, FAILED = "new", "changed", "unsure", "kept", "closed", "failed"
 MOST_LISTED, BLOCK_BYTES = 1000, 4096
 KINDS = {"dir": stat.S_IFDIR, "file": stat.S_IFREG, "symlink": stat.S_IFLNK, "fifo": stat.S_IFIFO}
 OTHER_KIND = "another kind of file has this name now. Rename that, or use --to"
@@ -89,11 +89,13 @@ def nanoseconds(text: str) -> int | None:
     return seconds * 10**9 + int((found[7] or "").ljust(9, "0"))
 
 
-def difference(entry: dict[str, Any], now: os.stat_result) -> str:
+def difference(entry: dict[str, Any], now: os.stat_result, *, with_old_rights: bool) -> str:
     """Return CHANGED or UNSURE, or "" if the name is as it was in the backup."""
     was = entry["uid"], entry["gid"], entry.get("mode", 0) & 0o777
-    if was != (now.st_uid, now.st_gid, now.st_mode & 0o777):
+    if with_old_rights and was != (now.st_uid, now.st_gid, now.st_mode & 0o777):
         return CHANGED
+    if not with_old_rights and entry["type"] == "dir":
+        return ""
     if entry["type"] == "file" and (entry["size"], nanoseconds(entry["mtime"])) != (now.st_size, now.st_mtime_ns):
         return CHANGED
     is_untouched = (nanoseconds(entry["ctime"]), entry.get("inode", now.st_ino)) == (now.st_ctime_ns, now.st_ino)
@@ -195,7 +197,7 @@ class BackupComparison:
             )
         if stat.S_IFMT(now.st_mode) != KINDS.get(entry["type"]):
             return FAILED, OTHER_KIND
-        kind = difference(entry, now)
+        kind = difference(entry, now, with_old_rights=self.request["with_old_rights"])
         holder = self.holders.holder_of(f"{above.place}/{name}"[1:]) if kind and entry["type"] == "file" else ""
         return (FAILED, f"{holder} has it open") if holder else (kind, "")
 

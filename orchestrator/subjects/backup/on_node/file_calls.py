@@ -53,7 +53,11 @@ def plan_restore(request: dict[str, Any]) -> dict[str, Any]:
         if exists and request["must_be_gone"]:
             return {"outcome": "exists"}
         job = {"backup": backup, "snapshot": snapshot, "source": source.names, "target": target, "is_copy": bool(to)}
-        job.update(planned_at=began, has_batches=restic.version() >= FIRST_RESTIC_THAT_GOES_ON)
+        job.update(
+            with_old_rights=request["with_old_rights"],
+            planned_at=began,
+            has_batches=restic.version() >= FIRST_RESTIC_THAT_GOES_ON,
+        )
         compared = BackupComparison({**request, **job}, top)
         try:
             compared.run(restic)

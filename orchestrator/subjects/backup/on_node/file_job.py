@@ -11,12 +11,13 @@ import json
 import os
 import stat
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
 from orchestrator.subjects.backup.on_node.comparison import (
     CHANGED,
+    CLOSED,
     FAILED,
     KEPT,
     NEW,
@@ -30,6 +31,7 @@ from orchestrator.subjects.backup.on_node.files import remove, replace_file, run
 from orchestrator.subjects.backup.on_node.job import NodeJob
 from orchestrator.subjects.backup.on_node.lookup import as_listed, folders_along, names_in, path_of, status_of
 from orchestrator.subjects.clients.holders import FileHolders
+from orchestrator.subjects.placing.audience import with_access_of
 from orchestrator.subjects.placing.file_rights import FileRights, read_rights, set_rights, unless_attribute_is_missing
 from orchestrator.subjects.placing.on_node import (
     DEFAULT_ACL,
@@ -39,6 +41,7 @@ from orchestrator.subjects.placing.on_node import (
     read_range,
     rename_without_replacing,
 )
+from orchestrator.subjects.placing.todays_rights import WHY_CLOSED, TodaysRights
 from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
 
 STAGING_FOLDER, TREE = "fetched", "tree"
@@ -107,17 +110,20 @@ def _rights(file: int) -> FileRights:
     return read_rights(file, with_label=False)
 
 
-def _is_same(staged: int, staged_name: str, folder: int, name: str) -> bool:
+def _is_same(staged: int, staged_name: str, folder: int, name: str, *, with_rights: bool) -> bool:
     """Compare two entries of the same kind that are no folders."""
     was, now = os.lstat(staged_name, dir_fd=staged), os.lstat(name, dir_fd=folder)
-    if any(getattr(was, key) != getattr(now, key) for key in ("st_uid", "st_gid", "st_mode", "st_size")):
+    if any(
+        getattr(was, key) != getattr(now, key) for key in ("st_size", *("st_uid", "st_gid", "st_mode") * with_rights)
+    ):
         return False
     if not stat.S_ISREG(was.st_mode):
         return not stat.S_ISLNK(was.st_mode) or os.readlink(staged_name, dir_fd=staged) == os.readlink(
             name, dir_fd=folder
         )
     with opened(staged_name, READ, staged) as ours, opened(name, READ, folder) as theirs:
-        if (was.st_mtime_ns, _rights(ours)) != (now.st_mtime_ns, _rights(theirs)):
+        wanted = _rights(ours) if with_rights else with_access_of(_rights(theirs), _rights(ours))
+        if (was.st_mtime_ns, wanted) != (now.st_mtime_ns, _rights(theirs)):
             return False
         return all(map(bytes.__eq__, read_range(ours, 0, was.st_size), read_range(theirs, 0, was.st_size)))
 
@@ -134,6 +140,9 @@ class TreeMover:
         """Place what lies below the open folder `tree`. The folders above the path keep their rights, if they exist.
         Raises OSError."""
         source, target = self._staged_names(tree), self.request["target"]
+        if not self.request["with_old_rights"]:
+            copied = source if self.request["is_copy"] else ()
+            self._give_todays_rights(TodaysRights(tree, top, self.request["withdrawn"], copied), tree, top, ())
         if not target:
             self._place_entries(tree, top, "")
         elif len(source) == len(self.request["source"]):  # otherwise nothing had to be fetched
@@ -144,6 +153,29 @@ class TreeMover:
                 level = -1 if self.request["is_copy"] else depth
                 name = source[level] if as_listed(source[level]) == target[depth] else target[depth]
                 self._place(staged[level], source[level], folders[-1], name, path_of(target[: depth + 1]))
+
+    def _give_todays_rights(
+        self, todays: TodaysRights, staged: int, folder: int | None, names: tuple[str, ...]
+    ) -> None:
+        """`folder`: the one that has these names today. A folder that exists is not placed, so the fetched one keeps
+        its old rights, by which its files are judged."""
+        source, target = self.request["source"], self.request["target"]
+        for name in names_in(staged):
+            was, now = os.lstat(name, dir_fd=staged), None if folder is None else status_of(folder, name)
+            if not (stat.S_ISDIR(was.st_mode) or stat.S_ISREG(was.st_mode)):
+                continue
+            with ExitStack() as stack:
+                old, path = stack.enter_context(opened(name, READ, staged)), (*names, name)
+                stays = now is not None and stat.S_ISDIR(now.st_mode) and stat.S_ISDIR(was.st_mode)
+                is_placed = len(path) >= len(source) if self.request["is_copy"] else not stays
+                chosen = todays.choose(old, path) if is_placed else None
+                if stat.S_ISDIR(was.st_mode):
+                    today = stack.enter_context(opened(name, OPEN_FOLDER, folder)) if stays else None
+                    self._give_todays_rights(todays, old, today, path)
+                if chosen is not None and chosen.rights != read_rights(old):
+                    set_rights(old, chosen.rights)
+                if chosen is not None and chosen.is_closed:
+                    self.changes.add(CLOSED, path_of([*target[: len(path)], *path[len(source) :]]), WHY_CLOSED)
 
     def _staged_names(self, tree: int) -> list[str]:
         """The source with the true bytes of its names, as far as it was fetched."""
@@ -170,12 +202,12 @@ class TreeMover:
                 raise FileExistsError(errno.EEXIST, OTHER_KIND)
             elif stat.S_ISDIR(was.st_mode):
                 with opened(staged_name, OPEN_FOLDER, staged) as ours, opened(name, OPEN_FOLDER, folder) as theirs:
-                    if _rights(ours) != _rights(theirs):
+                    if self.request["with_old_rights"] and _rights(ours) != _rights(theirs):
                         self._require_as_planned(now)
                         set_rights(theirs, _rights(ours))
                         self.changes.add(CHANGED, place)
                     self._place_entries(ours, theirs, place)
-            elif not _is_same(staged, staged_name, folder, name):
+            elif not _is_same(staged, staged_name, folder, name, with_rights=self.request["with_old_rights"]):
                 self._replace(staged, staged_name, folder, name, place)
         except OSError as error:
             if error.errno in FATAL_ERRORS:

@@ -16,8 +16,8 @@ import subprocess
 import sys
 import threading
 from collections import deque
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
@@ -87,14 +87,29 @@ class Restic:
         seconds, restic's many retries are not waited for. `tolerates`: see Complaints."""
         if shutil.which("restic") is None:
             raise JobError(stage, "restic is not installed", NOT_FOUND)
+        with _held_folder(self.environment["RESTIC_REPOSITORY"]) as place:
+            environment = {**self.environment, "RESTIC_REPOSITORY": place}
+            return self._run(stage, words, environment, folder, hear, limit, tolerates)
+
+    def _run(
+        self,
+        stage: str,
+        words: tuple[str, ...],
+        environment: dict[str, str],
+        folder: str,
+        hear: Callable[[Any], None],
+        limit: int,
+        tolerates: Callable[[str, str], bool],
+    ) -> Complaints:
+        held, place = environment["RESTIC_REPOSITORY"], self.environment["RESTIC_REPOSITORY"]
         argv, said = ("restic", "--cache-dir", f"{self.request['cache']}/restic", *words), Complaints(tolerates)
         streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        with subprocess.Popen(argv, cwd=folder, env=self.environment, errors="replace", **streams) as process:
+        with subprocess.Popen(argv, cwd=folder, env=environment, errors="replace", **streams) as process:
             timer = threading.Timer(limit or threading.TIMEOUT_MAX, process.kill)
             timer.start()
             try:
                 for line in process.stdout or ():
-                    message = said.take(line)
+                    message = said.take(line.replace(held, place))
                     if message is not None:
                         hear(message)
                     elif said.retries_for(self.request["signs"]["full"]) or (limit and said.retries >= OPEN_RETRIES):
@@ -240,6 +255,23 @@ def ask_ssh(environment: dict[str, str]) -> str:
     except subprocess.TimeoutExpired:
         return f"ssh: no answer within {2 * SSH_SECONDS} s"
     return done.stderr.decode(errors="replace") if done.returncode else ""
+
+
+@contextmanager
+def _held_folder(place: str) -> Iterator[str]:
+    """Yield a name for a repository that stays on its disk. After a lazy unmount, restic would go on writing below the
+    mount point, on the root disk. Raises JobError if the disk has gone away meanwhile."""
+    if not (place.startswith("/") and os.path.isdir(place)):  # noqa: PTH112 - it survives an I/O error
+        yield place
+        return
+    folder = os.open(place, os.O_PATH | os.O_DIRECTORY)
+    try:
+        yield f"/proc/{os.getpid()}/fd/{folder}"
+    finally:
+        has_stayed = os.path.isdir(place) and os.path.samestat(os.fstat(folder), Path(place).stat())  # noqa: PTH112 - as above
+        os.close(folder)
+        if not has_stayed:
+            raise JobError("open", f"the repository does not exist any more, because the disk of {place} went away", 1)
 
 
 def is_on_mounted_disk(folder: Path) -> bool:

@@ -183,11 +183,10 @@ def _users_of_shares(wanted: Wanted) -> list[int]:
 
 
 def _uid_of(name: str) -> int | None:
-    """Samba ignores case, and the pair's users have small letters."""
-    for spelling in (name, name.lower()):
-        with suppress(KeyError):
-            return pwd.getpwnam(spelling).pw_uid
-    return None
+    """Samba ignores case. A domain does not list its users, but takes their names in any case."""
+    with suppress(KeyError):
+        return pwd.getpwnam(name).pw_uid
+    return next((one.pw_uid for one in pwd.getpwall() if one.pw_name.lower() == name.lower()), None)
 
 
 def _name_of(uid: int) -> str:
