@@ -5,8 +5,8 @@ import json
 import anyio
 import pytest
 
-from orchestrator.subjects.audit import command, on_node
 from orchestrator.subjects.audit import log as places
+from orchestrator.subjects.audit import on_node, search
 from orchestrator.subjects.audit.deleters import changes_among
 from orchestrator.subjects.audit.log import AuditLog, Search, log_parts
 from orchestrator.subjects.audit.reader import EventReader
@@ -36,7 +36,7 @@ def play(tmp_path, monkeypatch):
         return json.loads(json.dumps(on_node.search(**json.loads(json.dumps(request)))))
 
     def found(most=50, nodes="AB", **wanted):
-        answer = anyio.run(command.search_logs, None, nodes, Search(**wanted), most)
+        answer = anyio.run(search.search_logs, None, nodes, Search(**wanted), most)
         return [f"{one.client.user} {one.action.value}" for one, _ in answer.events]
 
     def played(story, pause=60.0):
@@ -51,7 +51,7 @@ def play(tmp_path, monkeypatch):
             log.append(reader.read([], now + 60, "nobody"))
         return found
 
-    monkeypatch.setattr(command, "run_on_node", run_on_node)
+    monkeypatch.setattr(search, "run_on_node", run_on_node)
     return played
 
 

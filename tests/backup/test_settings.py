@@ -12,7 +12,7 @@ from attrs import evolve
 from orchestrator.config import load
 from orchestrator.config.without_secrets import config_without_secrets
 from orchestrator.errors import ConfigError
-from orchestrator.subjects.backup.command import table_of_backups
+from orchestrator.subjects.backup.backup_table import table_of_backups
 from orchestrator.subjects.backup.init_from_sheet import addresses_of_clients, merge_configs
 from orchestrator.subjects.backup.on_node.backup_job import choose_sample, compare_restored
 from orchestrator.subjects.backup.on_node.failure import JobError

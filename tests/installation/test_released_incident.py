@@ -12,7 +12,7 @@ import pytest
 
 from orchestrator.config import load
 from orchestrator.node.job_record import parse_jobs
-from orchestrator.subjects.audit import command, log, on_node
+from orchestrator.subjects.audit import command, log, on_node, search
 from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.versions.places import snapshot_name
 from orchestrator.text.output_sections import OutputSections
@@ -51,8 +51,8 @@ def test_its_audit_log_has_the_same_events(roots, monkeypatch):
         monkeypatch.setattr(log, "LOG_DIR", roots / node / "var/log/orchestrate-audit")
         return json.loads(json.dumps(on_node.search(**request)))
 
-    monkeypatch.setattr(command, "run_on_node", run_on_node)
-    found = anyio.run(command.search_logs, None, NODES, log.Search(who="anna"), 100)
+    monkeypatch.setattr(search, "run_on_node", run_on_node)
+    found = anyio.run(search.search_logs, None, NODES, log.Search(who="anna"), 100)
     config = load(STORED / "cluster.toml")
     assert [command._event_to_json(config, *one) for one in found.events] == released_output("audit")["events"]
 

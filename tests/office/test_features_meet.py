@@ -9,6 +9,7 @@ import pytest
 
 from fixtures.clients.office_model import PASSWORD
 from fixtures.lab.system import wait_until
+from orchestrator.cli import main
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.paths import format_time
 from orchestrator.text.node_parts import PLACES
@@ -133,6 +134,22 @@ def test_a_file_of_a_closed_folder_that_no_version_has_comes_back_closed(office)
     catch_up(office)
     assert restore(office, "young/pay")["from_bin"] == 1
     assert (reads(office, "bob", "young/pay"), reads(office, "boss", "young/pay")) == (False, True)
+
+
+def test_a_file_from_the_bin_gets_its_folder_as_the_last_version_has_it(office):
+    office.on_node(f"install -d -m 700 -o anna {office.folder}/by-root")
+    version(office)
+    assert can(office, "anna", "put /etc/hosts by-root/pay; deltree by-root")
+    assert restore(office, "by-root/pay")["from_bin"] == 1
+    assert (reads(office, "bob", "by-root/pay"), reads(office, "anna", "by-root/pay")) == (False, True)
+
+
+def test_a_file_that_is_nowhere_has_its_fate_told(office, capsys):
+    assert can(office, "bob", "put /etc/hosts draft; rename draft final")
+    catch_up(office)
+    with pytest.raises(SystemExit):
+        main(["-c", str(office.pair.path), "versions", "restore", "described/draft"])
+    assert "bob has moved described/draft to described/final" in capsys.readouterr().err
 
 
 def test_the_bin_can_be_emptied(office):

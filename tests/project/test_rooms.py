@@ -105,6 +105,14 @@ def test_only_the_commands_of_a_subject_know_the_command_line():
     assert not wrong
 
 
+def test_no_command_sends_anything_to_a_node_itself():
+    sends = re.compile(
+        r"\b(call_node|run_on_node|read_on_node|change_on_node|run_program|script_output|NodeShell|ask_each)\b|\.call\(|site\.carry_out"
+    )
+    subjects = Path(__file__).parents[2] / "orchestrator/subjects"
+    assert not [path for path in subjects.glob("*/*command.py") if sends.search(path.read_text())]
+
+
 @pytest.mark.parametrize(
     ("file", "name", "collector"),
     [

@@ -98,7 +98,7 @@ def test_the_next_step_after_fence_is_the_planned_one(victim, command):
         facts = await look_at_all_nodes(remote)
         await fence_node(remote, facts, victim)
         await sleep(5)
-        advice = await fence._next_step_after_fence(remote, facts, RunLedger(), victim)
+        advice = await fence.next_step_after_fence(remote, facts, RunLedger(), victim)
         assert (advice.command if "--degraded" in advice.command else None) == command
 
     served(1, act)

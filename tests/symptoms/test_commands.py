@@ -239,7 +239,7 @@ def test_up_status_and_move_tell_of_a_share_that_refuses(on_pair, monkeypatch):
         assert up["advice"]["task"]["node"] == serving
 
     monkeypatch.setattr(
-        import_module("orchestrator.subjects.up_down.move_command"), "protocols_of", lambda _: ()
+        import_module("orchestrator.subjects.up_down.before_move"), "protocols_of", lambda _: ()
     )  # the simulator lists no open files
     monkeypatch.setattr(trial, "call_node", call_node)
     on_pair(act, file_server_config())

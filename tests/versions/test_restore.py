@@ -21,8 +21,8 @@ from click.testing import CliRunner
 
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError
 from orchestrator.subjects.audit import command as audit
-from orchestrator.subjects.audit.command import Found
 from orchestrator.subjects.audit.events import FileAction, FileEvent
+from orchestrator.subjects.audit.search import Found
 from orchestrator.subjects.recycle import on_node as recycle
 from orchestrator.subjects.recycle import restore as recycle_restore
 from orchestrator.subjects.versions import command as cli
@@ -298,7 +298,7 @@ def test_audit_advises_a_restore_only_from_a_version_that_has_the_file(office, m
     monkeypatch.setattr(
         audit, "search_logs", AsyncMock(return_value=Found([(event, "nas01")], False, {"nas01": 0}, {}))
     )
-    monkeypatch.setattr(audit, "look_at_versions", AsyncMock(return_value=office.pair))
+    monkeypatch.setattr("orchestrator.subjects.audit.search.look_at_versions", AsyncMock(return_value=office.pair))
     said, as_json = (CliRunner().invoke(audit.audit, words, obj={}).output for words in ([], ["--json"]))
     assert said.rstrip().endswith(advice), said
     if command := json.loads(as_json)["restore"]:

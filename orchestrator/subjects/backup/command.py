@@ -10,7 +10,6 @@ import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
-from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import TypeVar
@@ -28,9 +27,9 @@ from orchestrator.config import Config
 from orchestrator.errors import RefusedError
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.job import JobSite
+from orchestrator.subjects.backup.backup_table import local_time, table_of_backups
 from orchestrator.subjects.backup.files_command import find_files, json_option, place_name_option, restore_files
 from orchestrator.subjects.backup.nodes import (
-    FILE_JOB_DIR,
     BackupNodes,
     KnownBackups,
     NodeFailedError,
@@ -39,7 +38,7 @@ from orchestrator.subjects.backup.nodes import (
 from orchestrator.subjects.backup.restore import follow_job
 from orchestrator.subjects.backup.sheet import SheetTrial, render_sheet, try_repository
 from orchestrator.subjects.backup.start import BackupResult, BackupWish, make_backup
-from orchestrator.text.columns import align_columns
+from orchestrator.subjects.backup.stop import stop_running_job
 from states.model.size_format import format_size
 from states.subjects.backup.causes import BLANK_DISK
 from states.subjects.backup.place import place_option
@@ -150,21 +149,7 @@ def list_backups(obj: Options, place: str, as_json: bool) -> int:
 def stop_backup(obj: Options, as_json: bool) -> int:
     """Stop the backup or restore that is running. The next backup does not send again what this one has stored."""
 
-    async def stop(remote: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> tuple[JobOnNode | None, str]:
-        if known.job is None or not known.job.runs:
-            job = (await nodes.read(known.copies, about_files=True)).job
-            if job is None or not job.runs:
-                return None, ""
-            await nodes.call(job.node, "the stop", "stop_job", job_folder=FILE_JOB_DIR)
-            return job, "To see how to finish it: orchestrate status"
-        if not known.job.restores:  # first, because a supervisor repeats a backup that is only interrupted
-            place = known.job.place if known.job.place in remote.config.backup_to else ""
-            stopped = BackupNodes.of(remote.transport, remote.config, place)
-            await stopped.keep(await stopped.read(known.copies), skipped=wall_clock())
-        await nodes.call(known.job.node, "the stop", "stop_job")
-        return known.job, "To go on: orchestrate up" if known.job.restores else "The next one begins at its usual time."
-
-    job, then = _run(require_backup_section(read_config(obj)), "", stop)
+    job, then = _run(require_backup_section(read_config(obj)), "", partial(stop_running_job, now=wall_clock()))
     text = "Nothing to do: no backup is running."
     if job is not None:
         text = f"Stopped the {'restore' if job.restores else 'backup'} on {job.node}. {then}"
@@ -211,25 +196,6 @@ def _make_output_file_private() -> None:
         click.echo(f"warning: Other users may be able to read the sheet's file: {error.strerror}", err=True)
 
 
-def table_of_backups(stored: list[StoredBackup]) -> str:
-    """Return a table with a line for each backup. `--backup` takes the first column, and `status` shows the last
-    one."""
-    rows = [
-        (
-            one.time,
-            str(one.files),
-            format_size(sum(one.bytes.values()) / 1024),
-            _local_time(datetime.fromisoformat(one.time).timestamp()),
-        )
-        for one in stored
-    ]
-    return align_columns([("TIME (UTC)", "FILES", "SIZE", "LOCAL TIME"), *rows])
-
-
-def _local_time(at: float) -> str:
-    return f"{datetime.fromtimestamp(at).astimezone():%Y-%m-%d %H:%M}"
-
-
 @contextmanager
 def job_progress(introduction: str, *, quiet: bool) -> Iterator[Callable[[JobOnNode], None]]:
     """Yield a function that shows a job's progress on stderr. A terminal gets one line that is rewritten; any other
@@ -274,14 +240,14 @@ def _describe(known: KnownBackups, *, has_stored: bool = False) -> Iterator[str]
         )
     else:
         yield (
-            f"Last backup: {_local_time(backup.at)}, by {backup.node}. Files: {backup.files}, new or changed: "
+            f"Last backup: {local_time(backup.at)}, by {backup.node}. Files: {backup.files}, new or changed: "
             f"{backup.read_files}. The repository grew by {format_size(backup.added_bytes / 1024)}."
         )
     if len(known.record.disks) > 1:
         for number, disk in enumerate(known.record.disks, 1):
-            yield f"Disk {number} has its last backup from {_local_time(disk.at)}."
+            yield f"Disk {number} has its last backup from {local_time(disk.at)}."
     if (trial := known.record.trial) is not None:
-        yield f"Last trial restore: {_local_time(trial.at)}. {trial.files} files came back with their content and rights."
+        yield f"Last trial restore: {local_time(trial.at)}. {trial.files} files came back with their content and rights."
     if known.job is not None and known.job.runs:
         yield f"{describe_job(known.job)}."
     if known.is_paused:

@@ -16,13 +16,12 @@ from orchestrator.cli.passwords import password_option, read_password
 from orchestrator.cli.suggesting_group import SuggestingGroup
 from orchestrator.config import Config
 from orchestrator.errors import ConfigError
-from orchestrator.run.job import JobSite
-from orchestrator.subjects.domain.membership import JoinRequest, find_joining_node, join_domain, serving_by_node
+from orchestrator.subjects.domain.join import join_as_step
+from orchestrator.subjects.domain.membership import JoinRequest, find_joining_node, serving_by_node
 from orchestrator.subjects.domain.node_calls import DomainNodes
 from orchestrator.subjects.domain.settings import wanted_membership
 from orchestrator.subjects.shares.access import admits_every_user
 from orchestrator.subjects.up_down.reach import run_to_goal
-from states.machines.requests import JOIN_DOMAIN
 from states.model.state_enums import Direction
 from states.subjects.domain.facts import DomainOnNode, is_joined, is_trusted
 
@@ -68,11 +67,8 @@ def join(
         password = read_password(f"Password of {user}", from_stdin=password_stdin, twice=False)
         request = JoinRequest(user, password, reuse_account, ou)
 
-    async def join_as_step(site: JobSite) -> list[str]:
-        work = partial(join_domain, DomainNodes(config, site.remote.transport, serving), seen=seen, request=request)
-        return [*await site.carry_out(JOIN_DOMAIN, seen.node, facts, work)]
-
-    warnings = carry_out_job(obj, config, join_as_step, notice="Joining")
+    join_now = partial(join_as_step, facts=facts, serving=serving, seen=seen, request=request)
+    warnings = carry_out_job(obj, config, join_now, notice="Joining")
     warnings += [f"{exposure}. To end that, name their users in `read` and `write`"] * bool(opened)
     for warning in warnings:
         click.echo(f"warning: {warning}", err=True)

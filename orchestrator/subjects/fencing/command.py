@@ -25,14 +25,11 @@ from orchestrator.node.lease import describe_this_run
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.run.fencing import acknowledge_node_off, evidence_victim_runs, fence_node
-from orchestrator.run.history import NodeHistoryError, append_history_on_node
-from orchestrator.run.journal import Journal, JournalError, Record, last_known_identifiers
+from orchestrator.subjects.fencing.by_hand import next_step_after_fence, record_fence
 from states.history.records import Deed, DeedKind
-from states.model.facts import ClusterFacts, NodeFacts
+from states.model.facts import ClusterFacts
 from states.model.goal import RunLedger
 from states.model.remedy import Advice
-from states.model.state_enums import Direction, Node
-from states.planning.next_step_advice import next_step
 
 
 @click.command()
@@ -100,7 +97,7 @@ def _read_config_for_fencing(obj: dict[str, Path | None], node: str) -> Config:
 async def _fence_and_record(config: Config, facts: ClusterFacts, victim: str) -> Advice | None:
     async with connect_to_nodes(config) as remote:
         shooter = await fence_node(remote, facts, victim)
-        return await _next_step_after_fence(
+        return await next_step_after_fence(
             remote, facts, await _record_fence(remote, "fence", victim, [shooter]), victim
         )
 
@@ -110,41 +107,13 @@ async def _acknowledge_node_off(config: Config, victim: str) -> tuple[list[str],
         facts = await look_at_all_nodes(remote)
         told = await acknowledge_node_off(remote, facts, victim)
         ledger = await _record_fence(remote, "fence-ack", victim, told)
-        return told, await _next_step_after_fence(remote, facts, ledger, victim)
+        return told, await next_step_after_fence(remote, facts, ledger, victim)
 
 
 async def _record_fence(remote: NodeScriptRunner, command: str, victim: str, told: list[str]) -> RunLedger:
-    """Record who typed the command, where and when: in the journal, and in the history on the nodes that were told,
-    where a supervisor finds it. The nodes go on already, so what cannot be written is only reported."""
     at = round(wall_clock(), 3)
-    by = describe_this_run(command, at).split()[1]
-    ledger = _write_to_journal(remote.config, {"at": at, "kind": command, "node": victim, "by": by, "told": told})
-    for node in told:
-        try:
-            deed = Deed(at, DeedKind(command), by, victim)
-            await append_history_on_node(remote.transport, node, remote.config.cluster.name, [deed])
-        except NodeHistoryError as error:
-            click.echo(f"warning: the history on {node} does not have this command: {error}", err=True)
+    deed = Deed(at, DeedKind(command), describe_this_run(command, at).split()[1], victim)
+    ledger, warnings = await record_fence(remote, journal_path(remote.config), deed, told)
+    for warning in warnings:
+        click.echo(f"warning: {warning}", err=True)
     return ledger
-
-
-def _write_to_journal(config: Config, record: Record) -> RunLedger:
-    try:
-        with Journal(journal_path(config), wall_clock) as journal:
-            journal.write(record)
-            return RunLedger(newest=last_known_identifiers(journal.past))
-    except JournalError as error:
-        click.echo(f"warning: {error}", err=True)
-        return RunLedger()
-
-
-async def _next_step_after_fence(
-    remote: NodeScriptRunner, before: ClusterFacts, ledger: RunLedger, victim: str
-) -> Advice | None:
-    """The next step, from a fresh look at the other nodes. To wait for the one that is off would only cost time."""
-    off = NodeFacts(victim, Node.UNREACHABLE, anyio.current_time(), "it is off")
-    nodes = [
-        off if node.name == victim else (await remote.look_at_node(node.name)).facts if node.reachable else node
-        for node in before.nodes
-    ]
-    return next_step(remote.config.build_goal(Direction.UP), ClusterFacts(tuple(nodes)), ledger)

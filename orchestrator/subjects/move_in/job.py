@@ -19,7 +19,7 @@ from orchestrator.run.job import JobSite, running_job
 from orchestrator.subjects.contents.node_programs import follow_on_node
 from orchestrator.subjects.contents.trees import look_at_trees
 from orchestrator.subjects.move_in.on_node.calls import Request
-from orchestrator.subjects.move_in.on_node.merge import DELETED, REPLACED
+from orchestrator.subjects.move_in.on_node.merge import CLOSED_FOLDERS, DELETED, REPLACED
 from orchestrator.subjects.shares.section import STATE_FOLDER
 from orchestrator.subjects.versions.files import guard_settings
 from orchestrator.subjects.versions.paths import PathInMount, format_time
@@ -124,7 +124,12 @@ class MoveIn:
                 running.show_percent(100 * done / total)
                 show(done, total)
 
-            return await running.take(MOVE_IN, node, partial(self._call, site, node, "copy", on_progress))
+            done = await running.take(MOVE_IN, node, partial(self._call, site, node, "copy", on_progress))
+        if (
+            done.count(CLOSED_FOLDERS) and versions is not None
+        ):  # the recycle bin learns a folder's rights from the versions
+            await take_version(site, versions, await look_at_all_nodes(site.remote))
+        return done
 
     async def _serving_node(self, site: JobSite) -> str:
         return (await look_at_trees(site.remote.config, site.remote.transport)).require_live(self.target.mount).node

@@ -28,12 +28,11 @@ from orchestrator.subjects.versions.command import (
     lines_of_changes,
     open_pair,
     read_versions_config,
-    shown,
     yes_option,
 )
 from orchestrator.subjects.versions.copy_back import CHANGED, DELETED, FAILED, KEPT, NEW
 from orchestrator.subjects.versions.pair import VersionedPair
-from orchestrator.subjects.versions.paths import as_typed, format_time
+from orchestrator.subjects.versions.paths import as_typed, format_time, shown
 from orchestrator.subjects.versions.restore import Changes
 from states.model.size_format import format_size
 from states.subjects.ransomware.incident import (

@@ -21,7 +21,8 @@ from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.compare import find_damage
 from orchestrator.subjects.ransomware.samples import NewFiles, read_sample
 from orchestrator.subjects.ransomware.watch import LEAD_SECONDS
-from orchestrator.subjects.recycle.bin import Deleted, files_in, open_bin, put_back, would_be_opened
+from orchestrator.subjects.recycle.bin import Deleted, files_in, open_bin, put_back
+from orchestrator.subjects.recycle.former_folders import FormerFolders
 from orchestrator.subjects.shares.section import BIN_NAMES, STATE_FOLDER
 from orchestrator.subjects.versions.copy_back import CLOSED, FAILED, KEPT, NEW, Changes, CopyBack, folder_at, status_of
 from orchestrator.subjects.versions.hiding import withdrawn_paths
@@ -241,18 +242,17 @@ class Undo:
     def _take_from_bin(self, changes: Changes, *, writes: bool) -> set[str]:
         """Return the paths that have come back. The bin may have given way since the plan."""
         back, mount = set[str](), str(self.top)
-        withdrawn = withdrawn_paths(self.mount, 0) if self.from_bin else []
+        former = FormerFolders(self.mount, mount)
         with open_bin(mount) as top:
             for path, file in sorted(self.from_bin.items()) if top is not None else ():
                 names = file.former_names
-                closes = would_be_opened(mount, top or 0, file, names, withdrawn)
-                if writes and not put_back(mount, top or 0, file, names, 0, closes=closes):
+                if writes and not put_back(mount, top or 0, file, names, 0, former):
                     changes.add(FAILED, names, "the recycle bin has given way, or another file has that name now")
                     continue
                 back.add(path)
                 changes.add(NEW, names)
-                if closes:
-                    changes.add(CLOSED, names, WHY_CLOSED)
+        for names in former.closed:
+            changes.add(CLOSED, names, WHY_CLOSED)
         return back
 
     def _leftovers_as_names(self, originals: set[str]) -> Iterator[tuple[str, ...]]:

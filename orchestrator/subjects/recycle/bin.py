@@ -17,13 +17,18 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import NamedTuple
 
 from orchestrator.subjects.placing import audience
-from orchestrator.subjects.placing.file_rights import read_rights, set_rights, unless_attribute_is_missing
+from orchestrator.subjects.placing.file_rights import (
+    UNFINISHED_MODE,
+    FileRights,
+    read_rights,
+    set_rights,
+    unless_attribute_is_missing,
+)
 from orchestrator.subjects.placing.on_node import opened, rename_without_replacing
-from orchestrator.subjects.placing.todays_rights import opened_along
+from orchestrator.subjects.recycle.former_folders import FormerFolders
 from orchestrator.subjects.shares.section import BIN_NAMES, STATE_FOLDER
 from orchestrator.subjects.shares.shares_gid import SHARES_GID
 from orchestrator.subjects.versions.copy_back import READ, folder_at, status_of
-from orchestrator.subjects.versions.covers import is_within
 
 FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 LATER_COPY = re.compile(r"Copy #\d+ of (.+)", re.DOTALL)
@@ -173,64 +178,57 @@ def last_deleted(top: int, names: Sequence[str], since: float) -> list[Deleted]:
 
 
 def put_back(
-    mount: str, top: int, file: Deleted, target: Names, replaces_until: float, *, closes: bool = False
+    mount: str, top: int, file: Deleted, target: Names, replaces_until: float, former: FormerFolders | None
 ) -> bool:
     """Move a file out of the bin, and return whether that was done. A file in its place is replaced only if it was
-    written up to `replaces_until`, as one from a version of that time is. `closes`: only administrators may open it."""
+    written up to `replaces_until`, as one from a version of that time is. Without `former`, the rights of its former
+    folders do not count."""
     with folder_at(top, file.names[:-1]) as source, opened(f"{mount}/.", FOLDER) as root, ExitStack() as stack:
         kept = status_of(source, file.names[-1])
         if source is None or kept is None:  # it has given way meanwhile
             return False
-        folder = root
-        for name in target[:-1]:
-            _make_folder_like_parent(folder, name, file.owner)
-            folder = stack.enter_context(opened(name, FOLDER, folder))
-        present = status_of(folder, target[-1])
+        folders = [root]
+        for depth, name in enumerate(target[:-1], 1):
+            if status_of(folders[-1], name) is None:
+                was = file.former_names[: depth - len(target)]
+                rights = former.rights_of(was, file.at, target[:depth]) if former and was else None
+                _make_folder(folders[-1], name, file.owner, rights)
+            folders.append(stack.enter_context(opened(name, FOLDER, folders[-1])))
+        present = status_of(folders[-1], target[-1])
         if present is not None and not (stat.S_ISREG(present.st_mode) and present.st_mtime <= replaces_until):
             return False
         if stat.S_ISREG(kept.st_mode):
-            _prepare_return(stack.enter_context(opened(file.names[-1], READ, source)), file.owner, closes=closes)
+            _give_to_owner(returning := stack.enter_context(opened(file.names[-1], READ, source)), file.owner)
+            if former and former.would_open(returning, file.former_names, file.at, folders[1:]):
+                closed = audience.closed_rights(is_folder=False)
+                set_rights(returning, audience.with_access_of(closed, read_rights(returning)))
+                former.closed.append(target)
         if present is None:
-            rename_without_replacing(source, file.names[-1], folder, target[-1])
+            rename_without_replacing(source, file.names[-1], folders[-1], target[-1])
         else:
-            os.rename(file.names[-1], target[-1], src_dir_fd=source, dst_dir_fd=folder)
+            os.rename(file.names[-1], target[-1], src_dir_fd=source, dst_dir_fd=folders[-1])
     _remove_empty_folders(top, file.names)
     os.utime(top)  # so that the keepers count again
     return True
 
 
-def _prepare_return(file: int, owner: int, *, closes: bool) -> None:
+def _give_to_owner(file: int, owner: int) -> None:
     """Samba heeds the stored ACL again once the file has its owner back."""
     if os.fstat(file).st_uid != owner:
         os.fchown(file, owner, -1)
     with unless_attribute_is_missing():
         os.removexattr(file, FORMER_OWNER)
-    if closes:
-        set_rights(file, audience.with_access_of(audience.closed_rights(is_folder=False), read_rights(file)))
 
 
-def would_be_opened(mount: str, top: int, file: Deleted, target: Names, closed_folders: Sequence[Names]) -> bool:
-    """Whether a file lay in one of these folders, and each client could open it at `target`. The bin keeps no folder's
-    rights."""
-    if not any(is_within(file.former_names[:-1], one) for one in closed_folders):
-        return False
-    with (
-        opened(f"{mount}/.", FOLDER) as root,
-        opened_along(root, target[:-1]) as folders,
-        opened_along(top, file.names) as kept,
-    ):
-        checks = [audience.posix_audience(one, audience.ENTER) for one in folders]
-        checks += [audience.posix_audience(one, audience.READ) for one in kept[len(file.names) - 1 :]]
-    return audience.is_no_wider([audience.ANY_CLIENT], checks)
-
-
-def _make_folder_like_parent(parent: int, name: str, owner: int) -> None:
-    """The bin keeps no folder's rights. The new one inherits, as one that a client makes does."""
-    if status_of(parent, name) is None:
-        os.mkdir(name, 0o770, dir_fd=parent)
-        with opened(name, FOLDER, parent) as made:
+def _make_folder(parent: int, name: str, owner: int, rights: FileRights | None) -> None:
+    """Without `rights`, it inherits, as one that a client makes does."""
+    os.mkdir(name, 0o770 if rights is None else UNFINISHED_MODE, dir_fd=parent)
+    with opened(name, FOLDER, parent) as made:
+        if rights is None:
             os.fchown(made, owner, -1)
             os.fchmod(made, stat.S_IMODE(os.fstat(parent).st_mode) & 0o6770)
+        else:
+            set_rights(made, rights)
 
 
 def missing_bytes(mount: str, wanted_share: float) -> float:

@@ -12,11 +12,10 @@ from orchestrator.subjects.recycle.bin import (
     open_bin,
     put_back,
     remove_from_bin,
-    would_be_opened,
 )
+from orchestrator.subjects.recycle.former_folders import FormerFolders
 from orchestrator.subjects.versions.answers import answer
 from orchestrator.subjects.versions.covers import is_within, spelling_of
-from orchestrator.subjects.versions.hiding import withdrawn_paths
 from orchestrator.subjects.versions.node_tools import run
 
 MOST_LISTED = 10
@@ -27,7 +26,7 @@ def take_out(
 ) -> dict[str, object]:
     """Describe what was deleted at `source` after `since`. With `target`, move it there, and describe what has moved.
     `name`: of the mount, unless the rights of deleted folders do not matter. Raises NodeError and OSError."""
-    closed = []
+    former = FormerFolders(name, mount) if name and target is not None else None
     with open_bin(mount) as top:
         files = [] if top is None else last_deleted(top, source, since)
         if top is not None and not files and (spelled := spelling_of(top, source)):
@@ -35,10 +34,7 @@ def take_out(
         if top is not None and target is not None:
             below = {one: one.former_names[len(source) :] for one in files}
             places = {one: one.former_names if target == source else (*target, *below[one]) for one in files}
-            withdrawn = withdrawn_paths(name, 0) if name else []
-            closes = {one: would_be_opened(mount, top, one, places[one], withdrawn) for one in files}
-            files = [one for one in files if put_back(mount, top, one, places[one], since, closes=closes[one])]
-            closed = ["/".join(places[one]) for one in files if closes[one]]
+            files = [one for one in files if put_back(mount, top, one, places[one], since, former)]
     if target is not None:
         join_quotas(mount, [target])
         run("sync", "-f", mount)
@@ -48,7 +44,7 @@ def take_out(
         "deleted_at": max((one.at for one in files), default=0),
         "is_file": any(len(one.former_names) == len(source) for one in files),
         "listed": ["/".join(one.former_names) for one in files[:MOST_LISTED]],
-        "closed": len(closed),
+        "closed": len(former.closed) if former else 0,
     }
 
 

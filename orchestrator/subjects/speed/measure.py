@@ -10,7 +10,7 @@ from attrs import evolve, frozen
 
 from orchestrator.config import Config
 from orchestrator.errors import failure
-from orchestrator.node_call import NodeShell
+from orchestrator.node_call import NodeShell, ask_each
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Transport
 from states.model.facts import ClusterFacts
@@ -205,3 +205,8 @@ class SpeedTest:
             sending_seconds(before[node], after[node]),
             count_packets((before[name], after[name]) for name in nodes),
         )
+
+
+async def measure_caches(transport: Transport, disks: dict[str, str]) -> dict[str, float]:
+    """Return the milliseconds of a flush on each node's disk. Raises as `measure_flush_ms`."""
+    return await ask_each(disks, lambda node: measure_flush_ms(transport, node, disks[node]))

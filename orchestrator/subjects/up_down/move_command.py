@@ -24,18 +24,14 @@ from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import ConfigError, RefusedError
-from orchestrator.node.look_at_all import look_at_all_nodes
-from orchestrator.node_call import script_output
 from orchestrator.render.addresses import address_lines, addresses_to_json
 from orchestrator.render.progress_screen import ProgressScreen
 from orchestrator.subjects.clients.before_move import (
     OpenFiles,
     open_files_lines,
-    open_files_script,
-    parse_open_files,
-    protocols_of,
 )
 from orchestrator.subjects.comparison.command import warn_of_differences
+from orchestrator.subjects.up_down.before_move import look_before_move
 from orchestrator.subjects.up_down.clients_get_in import (
     await_clients,
     refusal_to_finish,
@@ -112,21 +108,6 @@ class DowntimeMeasuringScreen(ProgressScreen):
         added = serving.layer(f"address {service}").serves_since
         back = serving.seen_at - (serving.ended - added)
         return round((back if added and self.began < back < self.ended else self.ended) - self.began, 1)
-
-
-async def _look_before_move(config: Config, service: str, to: str | None) -> tuple[ClusterFacts, OpenFiles]:
-    """The nodes, and the files that clients have open on the node that the service is to leave."""
-    section = config.service[service]
-    async with connect_to_nodes(config) as remote:
-        facts = await look_at_all_nodes(remote)
-        node = next((one.name for one in facts.nodes if one.layer(f"units {service}").state is Layer.UP), None)
-        if node is None:
-            is_stopped = all(one.layer(f"units {service}").state is Layer.DOWN for one in facts.nodes)
-            return facts, OpenFiles(unread=() if is_stopped else protocols_of(section))
-        if node == to or not protocols_of(section):
-            return facts, OpenFiles()
-        text = await script_output(remote.transport, node, open_files_script(section), limit=15.0)
-    return facts, parse_open_files(text, section)
 
 
 def _print_result(config: Config, service: str, node: str, sent: int, pause: float | None) -> None:
@@ -250,3 +231,8 @@ def _move_service(
     elif not quiet:
         _print_result(config, service, there, sent, pause)
     return 0
+
+
+async def _look_before_move(config: Config, service: str, to: str | None) -> tuple[ClusterFacts, OpenFiles]:
+    async with connect_to_nodes(config) as remote:
+        return await look_before_move(remote, service, to)

@@ -14,7 +14,6 @@ from typing import Any, NamedTuple, TypeVar
 
 import anyio
 import click
-from attrs import evolve
 
 from orchestrator.advice_output import add_current_config_flag
 from orchestrator.cli.busy_notice import run_with_busy_notice
@@ -38,16 +37,15 @@ from orchestrator.subjects.versions.paths import (
     format_time,
     parse_path,
     parse_time,
-    version_at,
+    shown,
     versions_of,
 )
 from orchestrator.subjects.versions.restore import RestoreRequest, destroys
+from orchestrator.subjects.versions.restore_source import check_request, find_source, not_asked_lines, similar_lines
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.take import TakenVersion, take_version
-from orchestrator.text.sanitize import sanitize_text
 from states.model.job import JobKind
 from states.model.size_format import format_size
-from states.rules.jobs import time_of_unfinished_restore
 from states.subjects.versions.hidden import NO_VERSION
 from states.subjects.versions.problems import GuardReport
 from states.subjects.versions.room import PoolLevel, PoolUse, Snapshots
@@ -200,15 +198,6 @@ async def _list_all(config: Config, protect_days: int) -> tuple[object, list[str
     return document, lines
 
 
-def _similar_lines(place: PathInMount, paths: Iterable[str]) -> list[str]:
-    lines = [f"  {shlex.quote(shown(place.as_typed(path)))}" for path in paths if path.count("/") >= place.share_depth]
-    return ["These names are similar:", *lines] if lines else []
-
-
-def _not_asked_lines(pair: VersionedPair) -> list[str]:
-    return [f"{node} could not be asked, and may have other versions." for node in pair.not_asked]
-
-
 def _lines_of_bin(place: PathInMount, in_bin: InBin) -> list[str]:
     if not in_bin.count:
         return []
@@ -222,78 +211,12 @@ async def _list_one(config: Config, place: PathInMount) -> tuple[object, list[st
         place, rows = await pair.history_of(place)
         in_bin = await find_in_bin(pair, place)
     lines = [*history_lines(rows), *_lines_of_bin(place, in_bin)]
-    lines += _similar_lines(place, rows[-1].pop("similar", ()))
-    lines += _not_asked_lines(pair)
+    lines += similar_lines(place, rows[-1].pop("similar", ()))
+    lines += not_asked_lines(pair)
     return {"versions": rows[:-1], "now": rows[-1], "in_bin": in_bin.count}, lines
 
 
 # -- restore -----------------------------------------------------------------------------------------------------------
-
-
-def _last_version_before_deletion(pair: VersionedPair, source: PathInMount, rows: Any, typed: str) -> int:
-    """Return the newest version that has a deleted path. Raises ConfigError if no version has the path. A path that
-    still exists is refused, too, because only its owner knows which version is the good one."""
-    *earlier, now = rows
-    having: list[int] = [row["at"] for row in earlier if row["kind"]]
-    if not having:
-        hint = _similar_lines(source, now.get("similar", ())) or ["Check how it is spelled"]
-        where = f" on {' or '.join(pair.reports)}" if pair.not_asked else ""
-        raise ConfigError("\n  ".join((f"no version{where} has {shown(typed)}.", *_not_asked_lines(pair), *hint)))
-    if now["kind"]:
-        raise ConfigError(
-            f"{shown(typed)} still exists, so name the version that you want with --at TIME.\n"
-            f"  To list its versions: orchestrate versions list {shlex.quote(shown(typed))}"
-        )
-    return max(having)
-
-
-async def _find_source(
-    pair: VersionedPair, source: PathInMount, to: PathInMount | None, typed: str, time: str | None
-) -> tuple[PathInMount, int | None, InBin]:
-    """Return the path as the server spells it, the version to restore it from, and what the recycle bin has that is
-    newer. No version is needed for a file that the bin has. Raises ConfigError."""
-    spelled, rows = await pair.history_of(source)
-    unfinished = time_of_unfinished_restore(pair.facts, JobKind.RESTORE, spelled.typed, (to or spelled).typed)
-    if time is None and unfinished:
-        time = unfinished
-        if not versions_of(pair.versions, time):
-            raise ConfigError(
-                f"the restore that was interrupted read the version of {time}, which is gone or on a node that cannot "
-                f"be asked.\n  Name another one with --at TIME. To list them: orchestrate versions list"
-            )
-        click.echo("This continues the restore that was interrupted.", err=True)
-    in_bin = InBin()
-    if time is None and not rows[-1]["kind"]:
-        last_version = max((row["at"] for row in rows if row["kind"]), default=0)
-        in_bin = await find_in_bin(pair, spelled, since=last_version)
-        if in_bin.is_file or (in_bin.count and not last_version):
-            return spelled, None, evolve(in_bin, since=0)
-    elif time is None and to is not None and (in_bin := await find_in_bin(pair, spelled)).is_file:
-        return spelled, None, in_bin  # another file has its name by now
-    at = version_at(pair.versions, time) if time else _last_version_before_deletion(pair, spelled, rows, typed)
-    for line in _not_asked_lines(pair):
-        click.echo(f"warning: {line}", err=True)
-    return spelled, at, in_bin
-
-
-def _check_target(source: PathInMount, target: PathInMount, *, delete: bool) -> None:
-    """Raise ConfigError if --to names no file or folder in the source's mount, or if --delete would delete the
-    source."""
-    if source.mount != target.mount or not target.names:
-        raise ConfigError(f"--to has to name a file or folder in the mount of {source.mount}")
-    if delete and source != target and source.names[: len(target.names)] == target.names:
-        raise ConfigError(
-            "--to names a folder above the path, so --delete would delete the path itself.\n"
-            "  Type the same with the name that the copy is to get after --to."
-        )
-
-
-def _check_request(source: PathInMount, to: PathInMount | None, time: str | None, *, delete: bool) -> None:
-    """Raise ConfigError for a mistake that shows before the nodes are asked."""
-    if to is not None:
-        _check_target(source, to, delete=delete)
-    if time is not None:
-        parse_time(time)
 
 
 def _require_room_or_warn(pair: VersionedPair, request: RestoreRequest, changes: dict[str, Any]) -> None:
@@ -346,11 +269,6 @@ def _print_restored(pair: VersionedPair, path: str, at: int, changes: dict[str, 
         click.echo(add_current_config_flag(f"Clients can still only read. To let them write: orchestrate {command}"))
 
 
-def shown(path: str) -> str:
-    """Return a name that a client has chosen in a form that cannot steer a terminal."""
-    return sanitize_text(path or ".") if path.isprintable() else ascii(path)
-
-
 @versions.command()
 @click.argument("path")
 @click.option(
@@ -393,11 +311,13 @@ def restore(
     paths stay as they are. If the command is interrupted, type it again: it continues."""
     config, settings = read_versions_config(obj)
     source, target = parse_path(config, path), parse_path(config, path if to is None else to)
-    _check_request(source, None if to is None else target, time, delete=delete)
+    check_request(source, None if to is None else target, time, delete=delete)
 
     async def compare() -> tuple[VersionedPair, RestoreRequest, dict[str, Any] | None, InBin]:
         async with open_pair(config) as pair:
-            spelled, at, in_bin = await _find_source(pair, source, None if to is None else target, path, time)
+            spelled, at, in_bin = await find_source(
+                pair, source, None if to is None else target, path, time, partial(click.echo, err=True)
+            )
             place = spelled if to is None else target
             request = RestoreRequest(spelled, place, at or 0, delete, discard_newer, with_hidden, old_rights)
             if at is None:
@@ -431,7 +351,7 @@ def _take_from_bin(obj: dict[str, Path | None], config: Config, request: Restore
     taken = carry_out_job(obj, config, take_out, notice="restoring") if found.count else found
     if taken.closed:
         click.echo(
-            f"Closed to all but administrators, as their closed folder has gone: {_count(taken.closed, 'file')}",
+            f"Closed to all but administrators, as a closed folder has gone (see --old-rights): {taken.closed}",
             err=True,
         )
     return taken

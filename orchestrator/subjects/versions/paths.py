@@ -14,6 +14,7 @@ from orchestrator.errors import ConfigError
 from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions.validate import served_folders
 from orchestrator.text.did_you_mean import did_you_mean_hint
+from orchestrator.text.sanitize import sanitize_text
 
 TIME = re.compile(r"(\d{4}-\d\d-\d\d)(?:[ T](\d\d?):(\d\d)(?::(\d\d))?)?")
 URL, DRIVE = re.compile(r"(?i)(smb|cifs|file):/+[^/]+/"), re.compile(r"[A-Za-z]:([\\/]|$)")
@@ -104,6 +105,11 @@ def as_typed(config: Config, path: str) -> str:
     if share := max(having, key=lambda name: len(tops[name]), default=""):
         return "/".join((share, *names[len(tops[share]) :]))
     return "/".join((config.mounts.get(mount, mount), *names))
+
+
+def shown(path: str) -> str:
+    """Return a name that a client has chosen in a form that cannot steer a terminal."""
+    return sanitize_text(path or ".") if path.isprintable() else ascii(path)
 
 
 def format_time(at: float) -> str:

@@ -168,17 +168,21 @@ class WithdrawnRights:
                 moves = self._moves.setdefault(mount.name, Moves(mount.real_path, self.node))
                 comparison = Comparison(mount, versions, moves)
                 comparison.run(own)
-                _hide(mount.name, comparison.found)
+                _hide(mount.name, comparison.found, max(one.at for one in own))
         self._recent += self._waiting
         self._waiting, self._versions = [], versions
 
 
-def _hide(mount: str, found: dict[Names, int]) -> None:
+def _hide(mount: str, found: dict[Names, int], at: float) -> None:
     if len(found) > MOST_AT_ONCE:
         found = dict.fromkeys(fewer_paths(found, MOST_AT_ONCE), max(found.values()))
     known = hiding.read_hidings()
-    has = {one.names: one.until for one in known if one.mount == mount and one.is_hidden and one.until}
-    news = {names: until for names, until in found.items() if until > has.get(names, 0)}
+    has = {one.names: one for one in known if one.mount == mount and one.is_hidden and one.until}
+    news = {
+        names: until
+        for names, until in found.items()
+        if names not in has or until > has[names].until or int(at) > has[names].at
+    }
     if news:
-        hiding.learn(decide(known, mount, one, time.time(), is_hidden=True, until=news[one]) for one in news)
+        hiding.learn(decide(known, mount, one, at, is_hidden=True, until=news[one]) for one in news)
         log(f"a client has withdrawn rights to {len(news)} paths, such as {os.fsencode('/'.join(min(news)))!r}")

@@ -34,6 +34,8 @@ from orchestrator.subjects.placing.todays_rights import OPEN, opened_along
 
 NEW, REPLACED, CONFLICT, SAME = "new", "replaced", "conflict", "same"
 CHANGED_HERE, DELETED_HERE, DELETED, CLOSED = "changed_here", "deleted_here", "deleted", "closed"
+CLOSED_FOLDERS = "closed_folders"
+"""Those that have got rights which shut some users out."""
 FETCHED = (NEW, REPLACED, CONFLICT)
 LISTED, MOST_LISTED = (REPLACED, CONFLICT, CHANGED_HERE, DELETED_HERE, DELETED, CLOSED), 1000
 LABEL = "from the old server"
@@ -207,6 +209,7 @@ class Merge:
         give_rights(file, folder, NewRights() if inherits else rights)
         if rights.is_closed and not inherits:
             self._note(CLOSED, entry.path)
+        self.counts[CLOSED_FOLDERS] += entry.is_folder and not rights.is_open
         if inherits and entry.is_folder:
             self._own_folders.add(entry.names)
 
