@@ -35,12 +35,17 @@ def take_over(pair):
     before = set(pair.sh(survivor, JOURNAL).splitlines())
     with writing(pair) as client:
         pair.lab.power_off(lost)
-    entries = (
-        json.loads(one.partition(" ")[2]) for one in pair.sh(survivor, JOURNAL).splitlines() if one not in before
-    )
-    intents = [one for one in entries if one["kind"] == "intent"]
+
+    def steps():
+        entries = (
+            json.loads(one.partition(" ")[2]) for one in pair.sh(survivor, JOURNAL).splitlines() if one not in before
+        )
+        return [one["row"] for one in entries if one["kind"] == "intent"]
+
+    until(steps, "the survivor's supervisor has acted", 1)  # where both serve, the clients do not wait for that
+    taken = steps()
     pair.lab.power_on(lost)
-    return [one["row"] for one in intents], client.longest
+    return taken, client.longest
 
 
 @pytest.mark.parametrize("made", [kinds.BOTH_SERVE, kinds.ONE_SERVES], ids=lambda made: made.name)
@@ -60,4 +65,4 @@ def test_it_serves_through_the_upgrade_and_takes_over_as_before(tmp_path, made):
         assert len(pair.run("versions", "list", "--json").json()["versions"]) == 1
         steps, pause = take_over(pair)
         print(f"pauses: {client.longest:.1f} s in the upgrade; take-over {old_pause:.1f} s before, {pause:.1f} s after")
-        assert steps == old_steps != []
+        assert steps == old_steps

@@ -19,6 +19,8 @@ from orchestrator.node import look
 from orchestrator.node_call import script_output
 from orchestrator.subjects.adoption.generate_config import split_device_mapper_name
 from orchestrator.subjects.adoption.node_survey import NodeSurvey
+from orchestrator.subjects.adoption.validate import OWNERS_RIGHTS
+from orchestrator.subjects.shares.section import option_id
 from orchestrator.subjects.shares.validate import SMB_SPECIAL, why_no_share_name
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.output_sections import OutputSections
@@ -199,8 +201,10 @@ def _share_lines(said: OutputSections, systems: list[_FileSystem], left_out: lis
             continue
         inside = path.removeprefix(system.mount).strip("/")
         yield from _table(("share", name), {"filesystem": system.name, "path": inside or "."})
-        options = {key: value for key, value in keys.items() if key != "path"}
-        yield from _table(("share", name, "options"), options or {"read only": "no"})  # so its rights stay the owner's
+        options = {key: value for key, value in keys.items() if key != "path" and (key, value) != ("read only", "no")}
+        if OWNERS_RIGHTS.isdisjoint(map(option_id, options)):  # so that `up` leaves its rights to the owner
+            options["read only"] = "no"
+        yield from _table(("share", name, "options"), options)
 
 
 def _samba_lines(config: Config, answers: Mapping[str, OutputSections]) -> list[str]:

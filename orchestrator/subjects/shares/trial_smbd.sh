@@ -22,8 +22,8 @@ all_open() { # [NAME PATH]...
 		commands="${commands}tcon \"$1\";ls .;"
 		shift 2
 	done
-	said=$(timeout $((10 + count / 5)) smbclient -s /dev/null -U % '//127.0.0.1/IPC$' -c "$commands" 2>&1) &&
-		[ "$(printf '%s\n' "$said" | grep -c '^tcon to .* successful')" = "$count" ] && [ "${said#*NT_STATUS}" = "$said" ]
+	said=$(timeout $((10 + count / 5)) smbclient -s /dev/null -U % '//127.0.0.1/IPC$' -c "$commands" 2>&1 | grep -v NO_SUCH_FILE)
+	[ "$(printf '%s\n' "$said" | grep -c '^tcon to .* successful')" = "$count" ] && [ "${said#*NT_STATUS}" = "$said" ]
 }
 [ $# -le 2 ] || ! all_open "$@" || exit 0
 

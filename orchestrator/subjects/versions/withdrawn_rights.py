@@ -57,11 +57,13 @@ def _names(path: str) -> Names:
 
 @define
 class Comparison:
-    """Compares changed paths of one mount with its versions. `found`: the `until` of each path that is to be hidden."""
+    """Compares changed paths of one mount with its versions. `is_late`: they were compared before, when a version was not
+    mounted yet. `found`: the `until` of each path that is to be hidden."""
 
     mount: VersionedMount
     versions: Sequence[int]
     moves: Moves
+    is_late: bool = False
     found: dict[Names, int] = Factory(dict)
 
     def run(self, events: Sequence[FileEvent]) -> None:
@@ -99,7 +101,7 @@ class Comparison:
             folders, rights = along[: len(names) - 1], audience.rights_to_read(along[-1]) if exists else ()
             own = {right: audience.audiences(along[-1], right) for right in rights}
             if not exists:  # what was deleted right after its ACL had changed may have been closed
-                own = {audience.READ: [audience.Audience(frozenset())] * has_new_acl}
+                own = {audience.READ: [audience.Audience(frozenset())] * (has_new_acl and not self.is_late)}
             of_folders = [one for folder in folders for one in audience.audiences(folder, audience.ENTER)]
             is_like_its_folder = all(
                 audience.is_no_wider([audience.ANY_CLIENT, *of_folders], checks) for checks in own.values()
@@ -162,13 +164,14 @@ class WithdrawnRights:
         mounted = mount_points()
         versions = sorted({at for _, at in filter(None, map(places.version_of_folder, mounted))})
         first_new = min((at for at in versions if at not in self._versions), default=math.inf)
-        events = [*(one for one in self._recent if one.at >= first_new - CLOCK_ERROR_SECONDS), *self._waiting]
+        again = [one for one in self._recent if one.at >= first_new - CLOCK_ERROR_SECONDS]
         for mount in (one for one in self.settings.mounts if one.real_path in mounted):
-            if own := [one for one in events if one.path.partition("/")[0] == mount.name]:
-                moves = self._moves.setdefault(mount.name, Moves(mount.real_path, self.node))
-                comparison = Comparison(mount, versions, moves)
-                comparison.run(own)
-                _hide(mount.name, comparison.found, max(one.at for one in own))
+            for events, is_late in ((again, True), (self._waiting, False)):
+                if own := [one for one in events if one.path.partition("/")[0] == mount.name]:
+                    moves = self._moves.setdefault(mount.name, Moves(mount.real_path, self.node))
+                    comparison = Comparison(mount, versions, moves, is_late)
+                    comparison.run(own)
+                    _hide(mount.name, comparison.found, max(one.at for one in own))
         self._recent += self._waiting
         self._waiting, self._versions = [], versions
 
