@@ -26,7 +26,7 @@ from orchestrator.subjects.audit.search import Found
 from orchestrator.subjects.recycle import on_node as recycle
 from orchestrator.subjects.recycle import restore as recycle_restore
 from orchestrator.subjects.versions import command as cli
-from orchestrator.subjects.versions import covers, guard, on_node, places, restoring
+from orchestrator.subjects.versions import covers, guard, on_node, places, restore_source, restoring
 from orchestrator.subjects.versions import pair as versioned_pair
 from orchestrator.subjects.versions import restore as restore_job
 from orchestrator.subjects.versions.answers import NodeError
@@ -109,6 +109,7 @@ def office(tmp_path, monkeypatch):
         monkeypatch.setattr(module, "run_on_node", run_on_node)
         monkeypatch.setattr(module, "look_at_versions", AsyncMock(return_value=pair))
     monkeypatch.setattr(restore_job, "take_version", take_version)
+    monkeypatch.setattr(restore_source, "search_logs", AsyncMock(return_value=Found([], False, {}, {})))
     monkeypatch.setattr(restore_job, "running_job", UnrecordedJob)
     return found
 
