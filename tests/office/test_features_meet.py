@@ -12,8 +12,10 @@ from fixtures.lab.system import wait_until
 from orchestrator.cli import main
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.paths import format_time
+from orchestrator.subjects.versions.reports import parse_answer
 from orchestrator.text.node_parts import PLACES
 from states.subjects.ransomware.incident import Client, RansomwareIncident, Touch
+from states.subjects.versions.problems import cut_off_problem
 from tests.office.office_support import container_office
 
 pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
@@ -150,6 +152,25 @@ def test_a_file_that_is_nowhere_has_its_fate_told(office, capsys):
     with pytest.raises(SystemExit):
         main(["-c", str(office.pair.path), "versions", "restore", "described/draft"])
     assert "bob has moved described/draft to described/final" in capsys.readouterr().err
+
+
+def test_a_document_that_a_full_share_has_cut_off_is_named_until_it_is_saved_again(office):
+    def cut_off():
+        report = office.on_node(f"touch {places.CHANGED_FILE}; cut -d ' ' -f 2- {places.REPORT_FILE}")
+        problem = cut_off_problem("r0", [parse_answer("", f"report {report}").report], str)
+        return problem and problem.evidence
+
+    folder = f"{office.folder}/small"
+    office.on_node(
+        f"mkdir {folder} && mount -t tmpfs -o size=1M,mode=777 small {folder} && head -c 3M /dev/zero >/run/large"
+    )
+    assert can(office, "anna", "put /etc/hosts small/report")
+    version(office)
+    catch_up(office)
+    assert not can(office, "anna", "put /run/large small/report; put /run/large small/new")
+    assert wait_until(lambda: cut_off() == "'files/all/small/report' (anna)", 60, 0.5)
+    assert can(office, "anna", "put /etc/passwd small/report")
+    assert wait_until(lambda: not cut_off(), 60, 0.5)
 
 
 def test_the_bin_can_be_emptied(office):

@@ -8,11 +8,11 @@ from enum import Enum
 
 from attrs import frozen
 
-from orchestrator.subjects.flusher.on_node.reports import MARK, NEW_FOLDER, UNPROVEN, WRITE_OPERATIONS
+from orchestrator.subjects.flusher.on_node.reports import MARK, NEW_FOLDER, RESULT, UNPROVEN, WRITE_OPERATIONS
 from states.subjects.ransomware.incident import Client
 
 SAMBA_LINE = re.compile(
-    rf"(?:^|\] ) *{MARK}\|(?P<pid>\d+)\|(?P<user>[^|]*)\|(?P<address>[^|]+)\|(?P<machine>[^|]*)\|(?P<operation>\w+)\|ok\|"
+    rf"(?:^|\] ) *{MARK}\|(?P<pid>\d+)\|(?P<user>[^|]*)\|(?P<address>[^|]+)\|(?P<machine>[^|]*)\|(?P<operation>\w+)\|{RESULT}\|"
     r"(?:0x(?P<access>[0-9a-f]+)\|(?P<kind>file|dir)\|(?P<disposition>\w+)\|)?(?P<path>/.*?)(?:\|(?P<target>/.*))?\Z",
     re.DOTALL,
 )
@@ -23,13 +23,14 @@ ESCAPES = {"\\": "\\\\", "\t": "\\t", "\n": "\\n"}
 
 class FileAction(Enum):
     """The value stands in the log and in JSON. A search makes DELETED of the last two: see `deleters.py`. The log lacks
-    SET_ACL."""
+    SET_ACL and FAILED_WRITE."""
 
     CREATED = "created"
     WROTE = "wrote"
     MOVED = "moved"
     DELETED = "deleted"
     SET_ACL = "set-acl"
+    FAILED_WRITE = "failed-write"
     OPENED = "opened"
     DELETED_AT_CLOSE = "deleted-at-close"
 
@@ -75,7 +76,7 @@ def parse_samba_line(line: str, at: float, mounts: Mapping[str, str], guest: str
 
 def _action_of(found: re.Match[str]) -> FileAction | None:
     if found["operation"] in WRITE_OPERATIONS:
-        return FileAction.WROTE
+        return FileAction.FAILED_WRITE if found["failure"] else FileAction.WROTE
     if found["operation"] != "create_file":
         actions = {"renameat": FileAction.MOVED, "unlinkat": FileAction.DELETED, "fset_nt_acl": FileAction.SET_ACL}
         return actions.get(found["operation"])

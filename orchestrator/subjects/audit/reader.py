@@ -71,10 +71,12 @@ MOST_KNOWN_FILES = 20_000
 
 @define
 class EventReader:
-    """`mounts`: the path of each one by its name. `rights_changes`: gets each move, and each change of an ACL."""
+    """`mounts`: the path of each one by its name. `rights_changes`: gets each move, and each change of an ACL.
+    `failed_writes`: gets those."""
 
     mounts: Mapping[str, str]
     rights_changes: deque[FileEvent] = Factory(deque)
+    failed_writes: deque[FileEvent] = Factory(deque)
     _may_set_acl: OrderedDict[tuple[int, str], None] = Factory(OrderedDict)
     _joiner: LineJoiner = Factory(LineJoiner)
     _deleters: Deleters = Factory(Deleters)
@@ -88,10 +90,10 @@ class EventReader:
     def read(self, lines: Iterable[str], now: float, guest: str) -> list[FileEvent]:
         """Return the events that are complete by now. `guest`: Samba's `guest account`."""
         parsed = (parse_samba_line(text, at, self.mounts, guest) for at, text in self._joiner.join(lines, now))
-        events = self._without_acls(self._without_streams(filter(None, parsed)))
+        events = self._only_for_log(self._without_streams(filter(None, parsed)))
         return list(without_repetitions(self._deleters.for_log(events, now)))
 
-    def _without_acls(self, events: Iterable[FileEvent]) -> Iterator[FileEvent]:
+    def _only_for_log(self, events: Iterable[FileEvent]) -> Iterator[FileEvent]:
         """Samba also reports the ACL that a new file inherits, but before the open. A client needs an open file."""
         for event in events:
             key = event.pid, event.path
@@ -104,7 +106,9 @@ class EventReader:
                 self._may_set_acl.pop(key, None)
             if len(self._may_set_acl) > MOST_KNOWN_FILES:
                 self._may_set_acl.popitem(last=False)
-            if event.action is not FileAction.SET_ACL:
+            if event.action is FileAction.FAILED_WRITE:
+                self.failed_writes.append(event)
+            elif event.action is not FileAction.SET_ACL:
                 yield event
 
     def _without_streams(self, events: Iterable[FileEvent]) -> Iterator[FileEvent]:

@@ -28,7 +28,7 @@ DELETIONS = FileAction.DELETED, FileAction.DELETED_AT_CLOSE
 class Recorder:
     """`hear`: gets each batch of changes, and must not wait. `failure`: why the log cannot be written. `deleted`: the
     latest paths that clients have deleted, for the recycle bin's keeper to take out. `rights_changes`: the same for
-    `withdrawn_rights.py`."""
+    `withdrawn_rights.py`, and `failed_writes` for `cut_off.py`."""
 
     settings: GuardSettings
     hear: Callable[[list[FileEvent]], None]
@@ -39,6 +39,7 @@ class Recorder:
     failure: str = ""
     deleted: deque[str] = Factory(lambda: deque(maxlen=100_000))
     rights_changes: deque[FileEvent] = Factory(deque)
+    failed_writes: deque[FileEvent] = Factory(lambda: deque(maxlen=1000))
 
     def path_in_mount(self, path: str) -> str:
         """Return an absolute path as an event has it."""
@@ -48,7 +49,7 @@ class Recorder:
         """Record for ever. Raises OSError if the reports cannot be read."""
         SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
         spool, log = Spool(SPOOL_FILE), AuditLog(LOG_DIR, self.settings.rules.audit_days)
-        settings_at, reader = -SETTINGS_SECONDS, EventReader(self.mounts, self.rights_changes)
+        settings_at, reader = -SETTINGS_SECONDS, EventReader(self.mounts, self.rights_changes, self.failed_writes)
         try:
             while True:
                 if is_due := time.monotonic() - settings_at >= SETTINGS_SECONDS:

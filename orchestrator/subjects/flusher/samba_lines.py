@@ -11,6 +11,7 @@ from orchestrator.subjects.flusher.on_node.reports import (
     OPERATIONS,
     UNFLUSHED,
     UNPROVEN,
+    WRITE_OPERATIONS,
 )
 from orchestrator.subjects.shares.section import ShareSection, option_id
 
@@ -51,7 +52,8 @@ def report_lines(config: Config, share: ShareSection) -> tuple[str, ...]:
     user = f"{UNPROVEN}%U" if "forceuser" in map(option_id, share.options) else "%u"
     prefix = f"{'' if waits else UNFLUSHED}{MARK}|%d|{user}|%I|%m"
     operations = " ".join((*(OPERATIONS if waits else AUDITED_OPERATIONS), *[FSYNC] * (config.has_gfs2 and share.sync)))
-    values = {"prefix": prefix, "success": operations, "failure": "none", "syslog": "no"}
+    failures = " ".join(WRITE_OPERATIONS) if is_audited(config, share) else "none"
+    values = {"prefix": prefix, "success": operations, "failure": failures, "syslog": "no"}
     return tuple(f"full_audit:{key} = {value}" for key, value in values.items())
 
 

@@ -25,6 +25,7 @@ from orchestrator.subjects.recycle.keeper import BinKeeper
 from orchestrator.subjects.versions import places, room_records, writers
 from orchestrator.subjects.versions.answers import NodeError
 from orchestrator.subjects.versions.background import BackgroundWork, log
+from orchestrator.subjects.versions.cut_off import CutOffWatch
 from orchestrator.subjects.versions.hiding import HiddenExchange, place_to_mount
 from orchestrator.subjects.versions.node_tools import (
     mount_points,
@@ -112,6 +113,7 @@ class PoolGuard:
     check: VersionCheck = Factory(lambda self: VersionCheck(self.protection), takes_self=True)
     hidden: HiddenExchange = Factory(lambda self: HiddenExchange(self.settings, self.node), takes_self=True)
     withdrawn: WithdrawnRights = Factory(lambda self: WithdrawnRights(self.settings, self.node), takes_self=True)
+    cut_off: CutOffWatch = Factory(lambda self: CutOffWatch(self.settings), takes_self=True)
     write_stop: WriteStop = Factory(lambda self: WriteStop(self.settings, self.node, self.protection), takes_self=True)
     bins: BinKeeper = Factory(lambda self: BinKeeper(self.settings), takes_self=True)
     _releasing: BackgroundWork = Factory(lambda: BackgroundWork(1))
@@ -266,6 +268,7 @@ class PoolGuard:
             self._activating.failure = ""
             self._activating.rests_until = math.inf
         self.bins.turn(self.protection.recorder.deleted, is_clock_doubted=self._is_clock_doubted())
+        self.cut_off.turn(self.protection.recorder.failed_writes, self.protection.versions)
         self._write_report(volume)
 
     def _show_protection_the_versions(self, volume: ThinVolume | None) -> None:
@@ -299,7 +302,7 @@ class PoolGuard:
 
     def _write_report(self, volume: ThinVolume | None) -> None:
         own_work = self._releasing, self._resuming, self.write_stop, self._tidying
-        jobs = (*own_work, self.hidden, self.withdrawn, self._keeping_discards, self.bins.work)
+        jobs = (*own_work, self.hidden, self.withdrawn, self._keeping_discards, self.bins.work, self.cut_off.work)
         failures = self._stop_failure, *(job.failure for job in jobs), self.protection.failure, self.check.failure
         standing = (evolve(one, touches=(), cut=(), examples=one.examples[:1]) for one in self.protection.incidents)
         report = {
@@ -317,6 +320,7 @@ class PoolGuard:
             "locked_out": sorted(one.key for one in self.protection.enforcer.held),
             "marked": list(self.protection.marked(self.store.mounted_versions()).items()),
             "hidden": self.hidden.digest,
+            "cut_off": self.cut_off.files,
             "gave_way": room_records.versions_that_gave_way(),
             "writable_bytes": self._writable_bytes,
             "cut": self.write_stop.cut_files if writers.stopped_by() else {},

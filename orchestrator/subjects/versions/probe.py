@@ -8,6 +8,7 @@ from orchestrator.config import Config
 from orchestrator.node_call import ask_each
 from orchestrator.probes.probe import AlarmRule, Answer, Probe, Question
 from orchestrator.subjects.versions.full_copy import full_copy_findings
+from orchestrator.subjects.versions.paths import as_typed
 from orchestrator.subjects.versions.reports import (
     possibly_thin_disks,
     read_reports,
@@ -33,6 +34,7 @@ from states.subjects.versions.problems import (
     VERSIONS_SHORT,
     WRITES_STOPPED,
     GuardReport,
+    cut_off_problem,
     describe_reach,
     describe_writable,
     inactive_pool_problem,
@@ -95,6 +97,7 @@ async def _ask_versions(question: Question) -> Answer:
         *(_inactive_pool(question, resource, one) for one in reports if one.activation_failure),
         *version_problems(resource, reports, question.now, config.versions.every_hours),
         *filter(None, [marked_version_problem(resource, reports, format_utc)]),
+        *filter(None, [cut_off_problem(resource, reports, partial(as_typed, config))]),
         *_missed_versions(question, resource, reports),
         *filter(None, [reach_problem(resource, reports, question.now, config.versions.wanted_seconds, format_utc)]),
         *(unguarded_problem(one.name, is_installed=_has_settings(one)) for one in nodes if one.side(resource).attached),

@@ -18,7 +18,7 @@ from orchestrator.subjects.versions.validate import versioned_resource
 from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import Outcome, Transport
 from states.subjects.ransomware.incident import MassChange, RansomwareIncident
-from states.subjects.versions.problems import GuardReport, NamedPool
+from states.subjects.versions.problems import CutOffFile, GuardReport, NamedPool
 from states.subjects.versions.room import PoolUse, parse_pool_status
 
 SCRIPT = f"report_file={places.REPORT_FILE}\n{read_scripts('subjects/versions/look.sh')}"
@@ -114,5 +114,6 @@ def _parse_report(node: str, text: str) -> GuardReport:
         locked_out=frozenset(found.get("locked_out", ())),
         marked={at: MassChange(*change) for at, change in found.get("marked", ())},
         hidden=found.get("hidden", ""),
+        cut_off=tuple(CutOffFile(*one) for one in found.get("cut_off", ())),
         cut=tuple(found.get("cut", {}).items()),
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from attrs import Factory, evolve, frozen
 
@@ -26,8 +27,10 @@ VERSIONS_UNGUARDED = ProblemKind("versions-unguarded", Severity.WARNING)
 NO_NEW_VERSIONS = ProblemKind("no-new-versions", Severity.WARNING)
 MARKED_VERSION_AT_RISK = ProblemKind("marked-version-at-risk", Severity.WARNING, is_private=True)
 HIDDEN_DIFFERS = ProblemKind("hidden-differs", Severity.WARNING)
+FILE_CUT_OFF = ProblemKind("file-cut-off", Severity.WARNING, is_private=True)
 VERSION_KINDS = (
     AUDIT_FAILED,
+    FILE_CUT_OFF,
     HIDDEN_DIFFERS,
     MARKED_VERSION_AT_RISK,
     VERSIONS_LOST,
@@ -53,6 +56,13 @@ class NamedPool:
     use: PoolUse
 
 
+class CutOffFile(NamedTuple):
+    """`path` begins with the name of its mount."""
+
+    path: str
+    user: str
+
+
 @frozen
 class GuardReport:
     """What the guard of a node says. Times are seconds since the epoch. `pool`: None if the volume is not thin.
@@ -63,7 +73,7 @@ class GuardReport:
     ended. `gave_way`: versions that were deleted before they had expired, each with when. `writable_bytes`: before
     writes are stopped; None if no stop is ahead. `cut`: the files that were open for writing at a stop, each with its
     writer or "". `locked_out`: the keys of the clients that Samba is seen to refuse. `marked`: the last versions before
-    mass changes. `hidden`: a digest of the paths that its versions hide."""
+    mass changes. `hidden`: a digest of the paths that its versions hide. `cut_off`: by a save that has failed."""
 
     node: str
     pool: NamedPool | None = None
@@ -85,6 +95,7 @@ class GuardReport:
     locked_out: frozenset[str] = frozenset()
     marked: Mapping[int, MassChange] = Factory(dict)
     hidden: str = ""
+    cut_off: tuple[CutOffFile, ...] = ()
 
     @property
     def holds_versions(self) -> bool:
@@ -211,6 +222,19 @@ def marked_version_problem(
     return Problem(
         MARKED_VERSION_AT_RISK, resource, what, seen, advise_decision("check those files", "marked-version-at-risk")
     )
+
+
+def cut_off_problem(resource: str, reports: Sequence[GuardReport], as_typed: Callable[[str], str]) -> Problem | None:
+    """Return the problem that a save has failed halfway. The advice is for the first such file."""
+    files = [file for one in reports for file in one.cut_off]
+    if not files:
+        return None
+    what = "a save has failed, as it does in a full share, so a document may be cut off"
+    seen = ", ".join(f"{as_typed(one.path)!r} ({one.user})" for one in files[:3]) + f" and {len(files) - 3} more" * (
+        len(files) > 3
+    )
+    command = orchestrate_command("versions", "list", *filter(str.isprintable, [as_typed(files[0].path)]))
+    return Problem(FILE_CUT_OFF, resource, what, seen, Advice("make room. To see what can be restored", command))
 
 
 def missed_version_problems(

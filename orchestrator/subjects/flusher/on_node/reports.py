@@ -21,8 +21,10 @@ OPERATIONS = (*NAME_OPERATIONS, *INODE_OPERATIONS, *WRITE_OPERATIONS)
 FSYNC = "fsync_recv"
 """GFS2's fsync sends no flush after the data (gfs2_fsync in fs/gfs2/file.c). A thin pool has the place of a new chunk only
 in its memory until the next flush, and so does dm-writecache. So on GFS2, each fsync is followed by one."""
+RESULT = r"(?:ok|(?P<failure>fail) \([^|]*\))"
+"""Only writes are also reported if they fail."""
 LINE = re.compile(
-    rf"(?P<unflushed>{re.escape(UNFLUSHED)})?{MARK}\|\d+\|[^|]*\|[^|]+\|[^|]*\|(?P<operation>\w+)\|ok\|"
+    rf"(?P<unflushed>{re.escape(UNFLUSHED)})?{MARK}\|\d+\|[^|]*\|[^|]+\|[^|]*\|(?P<operation>\w+)\|{RESULT}\|"
     r"(?:0x(?P<access>[0-9a-f]+)\|\w+\|(?P<disposition>\w+)\|)?(?P<rest>.*)"
 )
 AFTER_PATH = {"fset_nt_acl": r" \[\]", "fntimes": r"(\|[^|]*){4}", "fsetxattr": r"\|[^|]*", "fremovexattr": r"\|[^|]*"}
