@@ -75,8 +75,10 @@ def test_a_share_with_odd_names_is_planned_and_restored(office):
     assert len(restore(office, "described", "--at", "2999-01-01", "--plan", code=10)["new"]) == 9
     assert "--yes" in office.command("backups", "restore", "described", "--at", "2999-01-01", code=2)[1]
     assert office.files() == gone
-    out, err = office.command("backups", "restore", "described", "--at", "2999-01-01", "--yes")
-    assert ("Restored described from the backup of" in out, "cannot be undone" in err) == (True, True)
+    assert (
+        "Restored described from the backup of"
+        in office.command("backups", "restore", "described", "--at", "2999-01-01", "--yes")[0]
+    )
     assert office.files() == before
 
 
@@ -85,9 +87,22 @@ def test_damage_that_keeps_size_and_time_is_undone_and_newer_files_stay(office):
     before = office.files()
     damage = "touch -r Offer.odt /run/time; echo OFFER >Offer.odt; touch -r /run/time Offer.odt; echo b | tee -a Gr*e"
     office.first.run(f"{IN_TENDER}{damage}; setfacl -m u:5:rx plans; touch plans/newer", check=True)
-    done = restore(office, TENDER, "--at", "2999-01-01", "--yes")
+    done = restore(office, TENDER, "--at", "2999-01-01", "--yes", "--old-rights")
     assert done == {"changed": ["Gr\udcfc\udcdfe", "Offer.odt", "plans"], "kept": ["newer"]}
     assert [line for line in office.files() if "newer" not in line] == before
+
+
+def test_what_was_closed_since_stays_closed(office):
+    office.first.run(
+        f"{IN_TENDER}echo new >Offer.odt; rm plans/one; setfacl -b Offer.odt plans; chmod go= Offer.odt plans",
+        check=True,
+    )
+    out, err = office.command("backups", "restore", TENDER, "--at", "2999-01-01", "--yes")
+    assert ("Restored" in out, "cannot be undone" in err) == (True, True)
+    restore(office, TENDER, "--at", "2999-01-01", "--to", f"{TENDER} copy", "--yes")
+    for folder in (".", "'../Tender [final] copy'"):
+        found = office.first.run(f"{IN_TENDER}cd {folder}; cat Offer.odt plans/one; stat -c %A Offer.odt plans").stdout
+        assert found.replace("S", "-").split() == ["offer", "plan", "-rw-------", "drwx------"]
 
 
 @pytest.mark.long

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from unittest import mock
 
+import anyio
 import pytest
 from click.testing import CliRunner
 
 from orchestrator.cli import cli
 from orchestrator.config import load
-from orchestrator.errors import ConfigError
+from orchestrator.errors import ConfigError, StepFailedError
+from orchestrator.subjects.backup.get_back import NotInBackupError, first_plan
 from orchestrator.subjects.backup.on_node.expiry import times_to_keep
 from orchestrator.subjects.backup.sheet import render_sheet
 from tests.backup.office_support import BACKUP, assert_all_is_back, describe_from_sheet, fill, started_office
@@ -17,6 +19,7 @@ from tests.users.pair_support import CLUSTER
 
 DAY = 86400
 USB = '[backup_to.usb]\nrepository = "/media/usb/nas"\npassword = "another-horse-8"\nnode = "{node}"\n'
+UNPLUGS = '#!/bin/sh\ncase " $* " in *" backup "*) umount -l /media/* ;; esac\nexec /usr/bin/restic "$@"\n'
 PLUG_IN = "mkdir -p /media/usb /mnt/.ctdb/$1; umount /media/usb; mount --bind /mnt/.ctdb/$1 /media/usb"
 
 
@@ -120,3 +123,26 @@ def test_old_backups_expire_unless_the_repository_is_append_only(tmp_path):
         assert back_up(3) == 2
         assert int(office.vault.run("du -sk /root/store/nas/data").stdout.split()[0]) < 2500
         assert office.type("backups now --trial")["last_trial"]["files"] == 1
+
+
+def test_a_disk_that_goes_away_during_a_backup_is_named_and_leaves_nothing_on_the_root_disk(tmp_path):
+    with started_office(tmp_path) as office:
+        office.serve(office.first)
+        office.path.write_text(CLUSTER + BACKUP + USB.format(node=(node := office.second).name))
+        node.run(PLUG_IN, "odd", check=True)
+        office.first.run("echo a >/srv/files/all/a", check=True)
+        office.type("backups now --place usb --new-disk")
+        node.write("/usr/local/bin/restic", UNPLUGS, 0o755)
+        assert "went away" in str(office.type("backups now --place usb", code=4))
+        assert node.run("find /media -type f").stdout == ""
+
+
+def test_a_restore_asks_each_place_until_one_has_the_path():
+    async def plan_from(place):
+        if place != "usb":
+            raise NotInBackupError("no backup has it") if place != "away" else StepFailedError("no answer")
+        return place
+
+    assert anyio.run(first_plan, plan_from, ["", "away", "usb"]) == "usb"
+    with pytest.raises(NotInBackupError, match="could not be asked: away"):
+        anyio.run(first_plan, plan_from, ["", "away"])

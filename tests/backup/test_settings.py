@@ -231,3 +231,9 @@ def test_a_listed_backup_also_has_the_local_time_that_status_shows():
         row = table_of_backups([StoredBackup(TIME, "nas", 3, {"files": 4096})]).splitlines()[1].split()
     time.tzset()
     assert (row[0], row[-2:]) == (TIME, ["2026-02-01", "06:00"])
+
+
+@pytest.mark.parametrize("repository", ["/dev/sdc1", "//nas2/backup"])
+def test_a_device_or_an_smb_share_is_no_repository(repository):
+    (problem,) = BackupSection(repository, "word").access_problems()
+    assert "a folder was expected, and no" in problem

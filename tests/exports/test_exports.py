@@ -10,10 +10,12 @@ import pytest
 
 from fixtures.lab.containers import NAMES
 from orchestrator.config.load import parse_config_leniently
+from orchestrator.render.addresses import places_of_clients
 from orchestrator.subjects.exports.files import EXPORTS, SERVER, STATE_UNIT_PATH, nfs_files, render_exports
 from orchestrator.subjects.exports.layers import SUBJECT, apply_exports_argv
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import read_scripts
+from tests.everyday.pair_support import DESCRIBED
 from tests.service.scripts_support import SCRIPT
 from tests.support.containers import started
 from tests.support.stack_cluster import loaded
@@ -195,3 +197,7 @@ def test_a_slip_in_the_owners_exports_fails_the_step_only_if_it_harms_ours(node,
         assert (("/srv/files/backup", "10.99.0.0/24", "rw") in exported(node)) == (code == 0)
     node.run("echo '/srv/gone *(ro)' >/etc/exports; mount -o bind,ro /var/lib/nfs /var/lib/nfs", check=True)
     assert apply(node, config).returncode == 1
+
+
+def test_an_export_with_fsid_0_is_named_as_nfs_4_mounts_it(tmp_path):
+    assert "10.99.0.50:/" in places_of_clients(loaded(tmp_path, f'{DESCRIBED}options = "fsid=0"\n'))

@@ -4,6 +4,7 @@ import pytest
 
 from orchestrator.config.mount_options import mount_options
 from orchestrator.errors import ConfigError
+from orchestrator.subjects.quotas.on_node import calls
 from orchestrator.subjects.samba.files import render_samba_conf
 from states.subjects.quotas.problems import MountQuotas, QuotaUse, quota_problems
 from tests.support.stack_cluster import loaded
@@ -57,3 +58,9 @@ def test_the_owner_is_warned_before_a_limit_is_reached():
 def test_quotas_that_do_not_hold_have_a_way_on(found, advice):
     (problem,) = quota_problems(found)
     assert (problem.code, advice in str(problem.advice)) == ("quotas-off", True)
+
+
+def test_letter_case_does_not_count_in_a_users_name(tmp_path):
+    assert calls._uid_of("RoOt") == 0
+    with pytest.raises(ConfigError, match="Anna is the same user"):
+        loaded(tmp_path, f'{CLUSTER}[quota]\nusers = {{Anna = "1G", anna = "2G"}}\n')

@@ -91,7 +91,7 @@ def test_strangers_learn_nothing_and_users_are_encrypted_or_signed(pair):
 def test_a_guest_share_of_smb_conf_stays_open(pair):
     (evidence,) = close(pair, "[scans]\npath = /srv/files/all\npublic = yes")
     assert "[scans] admits guests" in evidence
-    assert (pair.can("scanner", "x", share="scans"), "described" in strangers_learn(pair)) == (True, True)
+    assert (pair.can("scanner", "x", share="scans"), strangers_learn(pair)) == (True, set())
     assert "AES-128-GCM" in session_of(pair)
     assert "encrypt" not in pair.first.read(CLOSED_CONF)
 

@@ -56,6 +56,11 @@ def test_a_node_without_automatic_updates_beside_one_with_them_is_named():
     assert updates_problem(found, "", NOW).evidence == "b has no automatic updates"
 
 
+def test_without_automatic_updates_a_long_wait_is_an_alarm():
+    by_hand = [[evolve(WAITING, is_automatic=False, since=NOW - days * 86400)] for days in (13, 15)]
+    assert [updates_problem(one, "", NOW) is None for one in by_hand] == [True, False]
+
+
 def test_a_record_is_read_back_and_a_damaged_one_is_none():
     assert [parse_setback(text) for text in (PUT_OFF.as_json(), "", "[]", '{"at": 1}')] == [PUT_OFF, None, None, None]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shlex
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
@@ -15,13 +16,14 @@ from orchestrator.config import Config
 from orchestrator.errors import ConfigError, RefusedError, StepFailedError, failure
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
+from orchestrator.node_call import NodeShell
 from orchestrator.run.job import JobSite, RowWork, running_job
 from orchestrator.subjects.backup.nodes import FILE_JOB_DIR, BackupNodes, NodeFailedError, nodes_with
 from orchestrator.subjects.backup.restore import follow_job
 from orchestrator.subjects.shares.section import HIDDEN_FOLDERS
 from orchestrator.subjects.versions.files import guard_settings
-from orchestrator.subjects.versions.node_commands import run_on_node
 from orchestrator.subjects.versions.paths import PathInMount, format_time, parse_time
+from orchestrator.subjects.versions.places import HIDDEN_FILE
 from orchestrator.subjects.versions.reports import read_reports
 from orchestrator.subjects.versions.settings import GuardSettings
 from orchestrator.subjects.versions.take import take_version
@@ -200,7 +202,10 @@ class FileRestorePlan:
         """Only the guard of the versions hears of withdrawn rights. A backup may be older than all versions."""
         if self.versions is None:
             return []
-        rows = parse_hidings(await run_on_node(site.remote.transport, node, "list the withdrawn rights", "hidden"))
+        shell = NodeShell(site.remote.transport, node, 'show() { [ ! -e "$1" ] || cat "$1"; }')
+        rows = parse_hidings(
+            json.loads(await shell.call("list the withdrawn rights", "show", str(HIDDEN_FILE)) or "[]")
+        )
         own = (one for one in rows if one.is_hidden and one.until and one.mount == self.source.mount)
         return [one.names for one in own if one.at >= seconds_of(self.time)]
 

@@ -79,13 +79,11 @@ class NodeSamba:
 
 
 def closing_lines(config: Config, samba: NodeSamba) -> Iterator[str]:
-    """A guest has no key to sign with, and needs the list of shares to find its own. With `smb encrypt` in [global],
+    """A guest has no key to sign with. With `smb encrypt` in [global],
     Samba also asks guests to encrypt, and Linux then cannot mount. The line in each other share of ours protects it."""
     has_guests = bool(samba.guest_shares) or config.samba.guest_fallback is True
     wanted = {} if has_guests else {"smb encrypt": "desired"}
-    wanted["restrict anonymous"] = (
-        "1" if has_guests or samba.admits_smb1 else "2"
-    )  # 1 hides the users, and 2 the shares
+    wanted["restrict anonymous"] = "1" if has_guests or samba.admits_smb1 else "2"  # with 2, no guest could connect
     if not (has_guests or samba.admits_smb1):
         wanted["server signing"] = "mandatory"
     if config.samba.multichannel is None and config.samba_addresses:
@@ -149,7 +147,6 @@ def _left_open(config: Config, node: str, samba: NodeSamba) -> Iterator[Problem]
     reasons = [f"[{name}] admits guests" for name in samba.guest_shares if name not in config.share]
     reasons += ["`server min protocol` admits SMB 1"] * samba.admits_smb1
     if reasons:
-        listing = ", and strangers can list its shares" * bool(samba.guest_shares)
-        what = f"the clients of {node} need not sign{listing}"
+        what = f"the clients of {node} need not sign"
         advice = advise_decision("if no device needs that, remove it from smb.conf, and type `up`", "what travels how")
         yield Problem(OPEN_TO_STRANGERS, node, what, f"in {config.samba.smb_conf}, {', and '.join(reasons)}", advice)
