@@ -53,7 +53,7 @@ def nodes_that_lose(pair, change, word):
         if node == N1:
             lab.power_off(node)
     lab.up()
-    until(pair.is_serving, "the pair serves again", 2)
+    until(lambda: pair.run("up", timeout=900).code == 0, "`up` succeeds")  # a supervisor gives up after three blackouts
     print(f"{change}: lost on {lost}", flush=True)
     return lost
 
