@@ -83,7 +83,7 @@ KEYS = (
         },
     ),
     keys("new share", "The share sales is new.", {"share.sales": ['write = ["anna"]']}),
-    keys("guests", "Guests may now read sales.", {"share.sales": ['guests = "read"']}),
+    keys("guests", "Guests may now read sales.", {"share.sales": ['guests = "read"']}, needs_consent=True),
     keys("fewer rights", "Guests may no longer use sales.", {"share.sales": ["guests"]}, needs_consent=True),
     keys("quota", "The quota of sales is 100.0 MiB.", {"share.sales": ['quota = "100M"']}, only=(BOTH,)),
     keys(
