@@ -16,6 +16,10 @@ from tests.users.pair_support import started_pair
 
 pytestmark = pytest.mark.timeout(1200)  # the image may have to be built
 WORD = "her-word"
+END_RPC_WORKERS = """workers() { grep -lE '^(rpcd_|samba-dcerpcd)' /proc/[0-9]*/comm 2>/dev/null | cut -d / -f 3; }
+for pid in $(workers); do kill $pid; done
+for pid in $(workers); do while grep -qs '^State:.[^Z]' /proc/$pid/status; do sleep 0.1; done; done"""
+"""They keep the settings of their start until they have been idle for a minute."""
 ASK_FOR_DIRECTORY_LEASES = """
 import uuid
 from smbprotocol.connection import Capabilities, Connection
@@ -91,6 +95,7 @@ def test_strangers_learn_nothing_and_users_are_encrypted_or_signed(pair):
 def test_a_guest_share_of_smb_conf_stays_open(pair):
     (evidence,) = close(pair, "[scans]\npath = /srv/files/all\npublic = yes")
     assert "[scans] admits guests" in evidence
+    pair.first.run(END_RPC_WORKERS, check=True)
     assert (pair.can("scanner", "x", share="scans"), strangers_learn(pair)) == (True, set())
     assert "AES-128-GCM" in session_of(pair)
     assert "encrypt" not in pair.first.read(CLOSED_CONF)
