@@ -117,7 +117,9 @@ def split(pair: Cluster, change: Callable[[str], object]) -> None:
     for node in (N1, N2):
         pair.lab.run(node, f"set -e\n{UP_ALONE}drbdadm primary --force r0{MOUNT_BY_HAND}", check=True, timeout=300)
         change(node)
-        pair.lab.run(node, "umount /mnt && udevadm settle && drbdadm secondary r0", check=True, timeout=300)
+        pair.lab.run(node, "umount /mnt", check=True, timeout=300)
+        # Linux takes the loop device away only some time after the unmount, and udev then reads it once more
+        until(lambda node=node: not pair.lab.run(node, "drbdadm secondary r0").returncode, "the device is free", 0.2)
     pair.lab.heal()
 
 
