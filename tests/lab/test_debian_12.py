@@ -24,7 +24,8 @@ SUITE = "bookworm"
 def assert_guests_and_move_in_work(pair):
     pair.at.write_text(pair.at.read_text() + '\n[share.scans]\nguests = "write"\n')
     pair.up("--yes")
-    scan = "mkdir /guest && mount -t cifs -o guest //10.99.0.50/scans /guest && echo scan >/guest/a && ls /guest && umount /guest"
+    mount = "mount --mkdir -t cifs -o guest,nosharesock //10.99.0.50/scans /guest"  # anna's connection has to sign
+    scan = f"{mount} && echo scan >/guest/a && ls /guest && umount /guest"
     assert pair.lab.run(CLIENT, scan, check=True, timeout=300).stdout == "a\n"
     assert "blocks available" in as_client(
         pair, evolve(pair.anna, share="scans", user="", password=""), "smbclient", "-c", "ls"
