@@ -19,6 +19,7 @@ SOURCES = (
     "orchestrator/subjects/move_in/on_node/*.py",
     "orchestrator/subjects/placing/audience.py",
     "orchestrator/subjects/placing/file_rights.py",
+    "orchestrator/subjects/placing/finish.py",
     "orchestrator/subjects/placing/on_node.py",
     "orchestrator/subjects/placing/todays_rights.py",
     "orchestrator/subjects/quotas/on_node/*.py",

@@ -141,8 +141,8 @@ def ask_about_safeguards(given: NewPairOptions) -> tuple[str | None, str | None]
     """Ask where alerts and backups go, and return the arguments of `safeguard_lines`. There is no question if --address
     was typed, so that scripts never wait here."""
 
-    def table(question: str, option: str, answer: str | None, read: Callable[[str], str]) -> str | None:
-        return None if given.address and not answer else _ask(question, option, answer, read)
+    def table(question: str, option: str, answer: str | None, read: Callable[[str], str | None]) -> str | None:
+        return None if given.address and not answer else _ask(question, option, answer, read, safeguards.LATER)
 
     return (
         table(safeguards.ALERTS_QUESTION, "--alerts URL", given.alerts, safeguards.alerts_table),

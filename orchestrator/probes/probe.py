@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any
 
@@ -38,6 +39,7 @@ class Question:
     log: Any = None  # the same
     find_alarms: FindAlarms | None = None  # the same
     after_change: bool = False
+    clock: Callable[[], float] = time.time  # for a job that a probe starts, when `now` is long past
 
     @property
     def config(self) -> Config:

@@ -632,6 +632,7 @@ def create_routine_listeners(
             remote,
             facts,
             clock(),
+            clock=clock,
             may_repair=True,
             read_verifies=scheduler.read_known_verifies,
             journal=journal,

@@ -30,15 +30,28 @@ SET_TIMES = f"fntimes|ok|{{file}}|{TIMES}"
     ids=range(10),
 )
 def test_only_these_lines_wait_for_the_journal(tmp_path, lines, flushed_at):
+    assert flushes_of(tmp_path, lines, has_dirsync=False, has_cache=False) == flushed_at
+
+
+@pytest.mark.parametrize(
+    ("has_dirsync", "has_cache", "flushed_at"), [(False, True, [0, 0, 1]), (True, True, [0, 1]), (True, False, [1])]
+)
+def test_with_a_cache_a_second_commit_flushes_the_first(tmp_path, has_dirsync, has_cache, flushed_at):
+    lines = ["unlinkat|ok|{top}/b", "fsync_recv|ok|{file}"]
+    assert flushes_of(tmp_path, lines, has_dirsync=has_dirsync, has_cache=has_cache) == flushed_at
+
+
+def flushes_of(tmp_path, lines, **how):
+    """The number of the line that has waited for each."""
     (tmp_path / "file").write_text("contents")
     (tmp_path / "empty").touch()
     released, flushes = threading.Semaphore(0), []
     journal, keeper = mock.Mock(), mock.Mock(**{"settings.audits": False})
-    listener = ReportListener(keeper, [flusher := MountFlusher(str(tmp_path), journal)])
+    listener = ReportListener(keeper, [flusher := MountFlusher(str(tmp_path), journal, **how)])
     threading.Thread(target=flusher.run, daemon=True).start()
     for number, line in enumerate(lines):
         journal.flush.side_effect = lambda number=number: released.acquire(blocking=False) or flushes.append(number)
         text = f"  orchestrate|7|anna|10.0.0.7|pc|{line.format(top=tmp_path, file=tmp_path / 'file')}\n"
         listener.written(7, text.encode(), released.release)
         assert released.acquire(timeout=60)
-    assert flushes == flushed_at
+    return flushes

@@ -99,6 +99,7 @@ def _set_up_by_tutorial(pair: InitPair) -> None:
     tutorial.prepare_blank_servers(pair)
     tutorial.type_step(pair, page[0], patiently=False)
     pair.edit("[versions]\n", "[versions]\nevery_hours = 0\n")
+    pair.edit("[supervise]\n", '[supervise]\nwithout = ["alerts", "backup"]\n')
     tutorial.type_step(pair, "".join(page[1:3]), patiently=False)
     day.type_and_succeed(pair, "orchestrate up")
     day.take_version(pair)

@@ -1,72 +1,177 @@
-"""Both nodes lose their power within a second after Samba has confirmed a change. Each node's own pool has to have it.
+"""Both nodes lose their power right after a change was confirmed. Each node's own disks have to have it.
 
-After a version, the first write to a chunk gives that chunk a new place, which the pool at first has only in its memory.
+The disks lose what was not flushed. The lab copies them as such a power cut would leave them, and the client reads the
+copies, so that no resync can bring what a disk has lost. After a version, the first write to a chunk gives that chunk a
+new place, which the pool at first has only in its memory.
 """
 
 import os
 import subprocess
 import sys
+from contextlib import contextmanager
+from itertools import count
 
 import pytest
 
+from fixtures.lab import disks
+from fixtures.lab.layout import CLIENT
+from orchestrator.subjects.flusher.files import FOLDER, UNIT
 from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, N2
-from tests.lab.kinds import in_both_layouts
+from tests.lab.finished import copy_of
+from tests.lab.growing_office_support import typed, write_key
+from tests.lab.kinds import in_both_layouts, where_both_serve
 from tests.lab.office import until
 from tests.lab.pool_support import HOW_TO_MOUNT
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [in_both_layouts, pytest.mark.long, pytest.mark.timeout(3600)]
 CUTS = int(os.environ.get("ORCHESTRATE_POOL_CUTS", "10"))
-CHANGE = f"""
+CHANGES = ("overwrite", "append", "overwrite", "rename")
+PLACES, PLACE_BYTES, FILE_MIB = 8, 72 << 10, 32
+NUMBERS = count()
+BY_SMB = f"""
 import sys, smbclient
-change, word, share = *sys.argv[1:], "//10.99.0.50/files"
+from concurrent.futures import ThreadPoolExecutor
+change, number, share = sys.argv[1], int(sys.argv[2]), "//10.99.0.50/files"
 smbclient.register_session("10.99.0.50", "{day.USER}", "{day.PASSWORD}")
+text = f"cut{{number}}x\\n".encode()
 if change == "rename":
-    smbclient.rename(f"{{share}}/file", f"{{share}}/{{word}}")
+    smbclient.rename(f"{{share}}/spare{{number}}", f"{{share}}/cut{{number}}x")
 else:
     file = smbclient.open_file(f"{{share}}/file", "r+b", buffering=0)
-    file.write(b"first")  # so that the journal has a chunk of its own, and is written at once
-    file.seek(*((0, 2) if change == "append" else (40 << 16,)))
-    file.write((f"{{word}}\\n".encode() * 65536)[:65536])
+    start = file.seek(0, 2) if change == "append" else number * {PLACES * PLACE_BYTES}
+    with ThreadPoolExecutor({PLACES}) as threads:  # as Windows does
+        list(threads.map(lambda at: file.fd.write(text, start + at * {PLACE_BYTES}), range({PLACES})))
 print("confirmed", flush=True)
 sys.stdin.read()
 """
-READ_POOL = """set -e
-own='--config global/use_lvmlockd=0'
-lvcreate -qq $own -s -kn -n seen pair/r0 && mount {how} /dev/pair/seen /mnt
-cd /mnt/files && {{ [ -e {word} ] && echo 1 || grep -ac {word} file || :; }} && cd /
-umount /mnt && udevadm settle && lvremove -qq -y $own pair/seen
+READ_COPY = """set -e
+devices=$(for copy in /copies/{node}-*; do losetup -f --show "$copy"; done | paste -sd ,)
+lvm="--devices $devices --config global/use_lvmlockd=0"
+trap 'cd /; umount -q /seen || :; udevadm settle; vgchange -qq $lvm -an pair; losetup -D' EXIT
+lvchange -qq $lvm -ay pair/r0
+mount --mkdir {how} /dev/pair/r0 /seen
+cd /seen/files
+{{ [ -e {word} ] && echo {places}; }} || grep -ac {word} {file} || :
 """
 
 
-def nodes_that_lose(pair, change, word):
-    """Each node boots alone, so that no resync brings what its disk has lost."""
-    lab, lost = pair.lab, []
-    day.smbclient(pair, pair.anna, [f"put {day.local_file(pair, 4096)} file"])
-    day.take_version(pair)
-    until(lambda: ",sync" not in "".join(pair.both("findmnt -no OPTIONS /srv/files").values()), "the flusher works")
-    argv = [*lab.network.enter(), sys.executable, "-c", CHANGE, change, word]
-    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
-        assert client.stdout.readline() == "confirmed\n"
-        for node in (N1, N2):  # `power_off` would give the second node time to flush
-            lab.hang(node)
-        client.kill()
-    for machine in (N1, N2):
-        lab.power_off(machine)
-    for node in (N1, N2):
-        lab.power_on(node)
-        until(lambda node=node: lab.run(node, "test -b /dev/pair/r0").returncode == 0, "the pool is active", 1)
-        lines = lab.run(node, READ_POOL.format(how=HOW_TO_MOUNT[pair.layout], word=word), check=True, timeout=300)
-        lost += [node] * (int(lines.stdout) < (1 if change == "rename" else 65536 // len(f"{word}\n")))
-        if node == N1:
-            lab.power_off(node)
-    lab.up()
-    until(lambda: pair.run("up", timeout=900).code == 0, "`up` succeeds")  # a supervisor gives up after three blackouts
-    print(f"{change}: lost on {lost}", flush=True)
+@pytest.fixture(scope="module")
+def pair(kind, tmp_path_factory):
+    with copy_of(kind, tmp_path_factory.mktemp(kind.name), "volatile") as made:
+        (made.folder / "copies").mkdir()
+        made.lab.run(CLIENT, f"mount --mkdir -t hostfs -o hostfs={made.folder}/copies none /copies", check=True)
+        spares = (f"put {day.local_file(made, 1)} spare{number}" for number in range(60))
+        day.smbclient(made, made.anna, [f"put {day.local_file(made, FILE_MIB << 10)} file", *spares])
+        yield made
+
+
+def copy_disks(pair):
+    found = {f"{node}-{one}": pair.lab.layout.node(node) / f"disk{one}.img" for node in (N1, N2) for one in (1, 3)}
+    disks.copy_as_after_power_cut(list(found.values()), [pair.folder / "copies" / name for name in found])
+
+
+def nodes_without(pair, word, file="file"):
+    def has_it(node):
+        script = READ_COPY.format(node=node, how=HOW_TO_MOUNT[pair.layout], word=word, file=file, places=PLACES)
+        return int(pair.lab.run(CLIENT, script, check=True, timeout=300).stdout) == PLACES
+
+    lost = [node for node in (N1, N2) if not has_it(node)]
+    for copy in (pair.folder / "copies").iterdir():
+        copy.unlink()
     return lost
 
 
-@in_both_layouts
-def test_each_pool_has_each_confirmed_change(finished):
-    changes = ("overwrite", "append", "overwrite", "rename") * CUTS
-    assert not [node for number in range(CUTS) for node in nodes_that_lose(finished, changes[number], f"cut{number}x")]
+def nodes_that_lose(pair, change):
+    number = next(NUMBERS)
+    argv = [*pair.lab.network.enter(), sys.executable, "-c", BY_SMB, change, str(number)]
+    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
+        assert client.stdout.readline() == "confirmed\n"
+        copy_disks(pair)
+        client.kill()
+    print(f"{change}: lost on {(lost := nodes_without(pair, f'cut{number}x'))}", flush=True)
+    return lost
+
+
+def wait_for_flusher(pair):
+    until(lambda: ",sync" not in "".join(pair.both("findmnt -no OPTIONS /srv/files").values()), "the flusher works")
+
+
+@contextmanager
+def without_the_last_flush(pair):
+    source = f"{FOLDER}/orchestrator/subjects/flusher/on_node/flushing.py"
+    for node in (N1, N2):
+        edit = f"grep -q 'if reports and' {source} && sed -i.whole 's/if reports and/if False and/' {source}"
+        pair.lab.run(node, f"{edit} && systemctl restart {UNIT}", check=True)
+    wait_for_flusher(pair)
+    yield
+    pair.both(f"mv {source}.whole {source} && systemctl restart {UNIT}")
+    wait_for_flusher(pair)
+
+
+def assert_nothing_is_lost(pair):
+    day.take_version(pair)
+    wait_for_flusher(pair)
+    assert not [node for number in range(CUTS) for node in nodes_that_lose(pair, CHANGES[number % len(CHANGES)])]
+    word = f"restored{next(NUMBERS)}"
+    typed(pair, f"orchestrate versions restore files/spare59 --to files/{word} --yes")
+    copy_disks(pair)
+    assert not nodes_without(pair, word)
+
+
+def test_each_pool_has_each_confirmed_change(pair):
+    assert_nothing_is_lost(pair)
+
+
+@where_both_serve
+def test_without_the_last_flush_a_pool_loses_a_write(pair):
+    with without_the_last_flush(pair):
+        assert any(nodes_that_lose(pair, "overwrite") for _ in range(6))
+
+
+BY_NFS = """
+import os, sys
+from concurrent.futures import ThreadPoolExecutor
+number, file = int(sys.argv[2]), os.open(sys.argv[1], os.O_WRONLY)
+for at in range({places}):
+    os.pwrite(file, f"cut{{number}}x\\n".encode(), (number * {places} + at) * {size})
+os.fsync(file)
+print("confirmed")
+"""
+
+
+def nodes_that_lose_by_nfs(pair, name):
+    number = next(NUMBERS)
+    script = BY_NFS.format(places=PLACES, size=PLACE_BYTES)
+    pair.lab.run(CLIENT, f"python3 - /nfs/{name} {number}", stdin=script, check=True)
+    copy_disks(pair)
+    print(f"NFS {name}: lost on {(lost := nodes_without(pair, f'cut{number}x', f'../work/{name}'))}", flush=True)
+    return lost
+
+
+def test_nfs(pair):
+    pair.apply('\n[export.work]\nwrite = ["10.99.0.0/24"]\n')
+    pair.sh(
+        pair.serving(),
+        "cd /srv/files/work; touch plain j; chattr +j j; chmod 666 *; for f in plain j; do dd if=/dev/urandom of=$f bs=1M count=24 conv=notrunc,fsync; done",
+    )
+    pair.lab.run(
+        CLIENT,
+        "mount --mkdir -t nfs -o vers=4.2 10.99.0.50:/srv/files/work /nfs; touch /nfs/x",
+        check=True,
+        timeout=300,
+    )
+    day.take_version(pair)
+    for name in ("plain", "j") * 3 if pair.both_serve else ("plain",) * 3:
+        nodes_that_lose_by_nfs(pair, name)
+
+
+def test_each_cache_has_each_confirmed_change(pair):
+    write_key(pair, "cache", '"/dev/ubdd"')
+    typed(pair, "orchestrate up")
+    assert_nothing_is_lost(pair)
+
+
+def test_without_the_last_flush_a_cache_loses_a_change(pair):
+    with without_the_last_flush(pair):
+        assert any(nodes_that_lose(pair, change) for change in ("rename", "append") * 3)

@@ -1,13 +1,15 @@
-"""The model of the office on real kernels. ORCHESTRATE_OFFICE_STEPS chooses its length."""
+"""The model of the office on real kernels. ORCHESTRATE_OFFICE_STEPS chooses its length, and ORCHESTRATE_OFFICE_SEED its story."""
 
 import os
 import random
+import re
 from functools import partial
 from itertools import count
 
 import pytest
 
-from fixtures.clients.office_model import ADMINISTRATOR, PASSWORD, USERS, OfficeModel
+from fixtures.clients.office_model import ADMINISTRATOR, PASSWORD, USERS
+from fixtures.clients.office_model_of_pair import PairModel
 from orchestrator.subjects.versions.paths import format_time
 from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, N2
@@ -17,6 +19,17 @@ from tests.office.guards_support import wait_for_guards
 
 pytestmark = [in_both_layouts, pytest.mark.long, pytest.mark.timeout(6 * 3600)]
 STEPS = int(os.environ.get("ORCHESTRATE_OFFICE_STEPS", "200"))
+SEED = os.environ.get("ORCHESTRATE_OFFICE_SEED", "")
+MORE = f"""
+[share.public]
+guests = "write"
+
+[backup]
+repository = "/srv/backup/nas"
+password = "a-word-9"
+node = "{N2}"
+at = []
+"""
 
 
 class LabOffice:
@@ -25,6 +38,18 @@ class LabOffice:
     def __init__(self, pair):
         self.pair, self.enter, self.addresses = pair, pair.lab.network.enter(), day.ADDRESSES[pair.layout]
         self._node, self._marks = N1 if pair.both_serve else pair.serving(), count()
+
+    def change_share(self, name, quota_mib):
+        text = re.sub(r"(?m)^quota = .*\n", "", self.pair.at.read_text())
+        lines = f"[share.{name}]\n" + f'quota = "{quota_mib}M"\n' * bool(quota_mib)
+        self.pair.at.write_text(text.replace(f"[share.{self.share}]\n", lines))
+        self.share = name
+        if "orchestrate move files" in day.type_and_succeed(self.pair, "orchestrate up --yes"):
+            day.type_and_succeed(self.pair, "orchestrate move files && orchestrate up")
+            self._node = self.pair.serving()
+
+    def add_user(self, name):
+        day.type_and_succeed(self.pair, f"echo {PASSWORD} | orchestrate user add --password-stdin {name}")
 
     def on_node(self, script):
         return self.pair.lab.run(self._node, script, check=True, timeout=300).stdout
@@ -61,6 +86,11 @@ def test_nothing_is_opened_and_nothing_is_lost(finished):
     (finished.folder / "users.csv").write_text(f"user,password,groups\n{''.join(rows)}")
     day.type_and_succeed(finished, "orchestrate user add --yes --from users.csv")
     day.type_and_succeed(finished, f"echo {PASSWORD} | orchestrate user password --password-stdin {USERS[0]}")
-    model = OfficeModel(LabOffice(finished), random.Random(finished.layout))
-    model.run(STEPS)
-    print(*model.story, sep="\n")
+    finished.lab.run(N2, "mount --mkdir -t tmpfs none /srv/backup", check=True)
+    finished.apply(MORE)
+    office = LabOffice(finished)
+    model = PairModel(office, random.Random(f"{finished.layout}{SEED}"), owner=office)
+    try:
+        model.run(STEPS)
+    finally:
+        print(*model.story, sep="\n")

@@ -86,8 +86,23 @@ def test_files_from_before_the_quota_count_when_they_are_restored(served):
     typed(pair, f"orchestrate versions restore --yes --at '{format_time(max(listed(pair)))}' team")
     assert pair.sh(serving(pair), "find /srv/files/team ! -uid 60710") == ""
     assert "ACCESS_DENIED" in as_client(pair, bob, "smbclient", "-c", "get old/hers back")
-    typed(pair, "orchestrate room --recount")
-    assert size_and_free_mib(pair, bob) == pytest.approx((SHARE_MIB, SHARE_MIB - 10), abs=1)
+    assert used_mib(pair) == pytest.approx(10, abs=1)
+
+
+def used_mib(pair):
+    return json.loads(type_here(pair, "orchestrate room --json").out)["quotas"][0]["used_bytes"] / MIB
+
+
+def test_what_an_administrator_and_a_restore_write_is_counted(served):
+    pair, anna, _ = served
+    typed(pair, f"echo {day.PASSWORD} | orchestrate user add --password-stdin boss --group admins")
+    day.smbclient(pair, evolve(anna, user="boss"), [f"put {day.local_file(pair, 8192)} his"])
+    assert used_mib(pair) == pytest.approx(18, abs=1)
+    day.take_version(pair)
+    typed(pair, "orchestrate versions restore --yes team/his --to team/again")
+    assert used_mib(pair) == pytest.approx(26, abs=1)
+    pair.sh(serving(pair), "rm /srv/files/team/his /srv/files/team/again")
+    until(lambda: used_mib(pair) == pytest.approx(10, abs=1), "both files have left the quota", 2)
 
 
 def test_a_new_file_is_its_makers_own(served):

@@ -28,7 +28,10 @@ from tests.office.guards_support import wait_for_guards
 from tests.users.pair_support import CLUSTER, started_pair
 from tests.versions.pools_support import use
 
-MORE = "[samba]\nstreams = true\n[supervise]\non_nodes = true\n[versions]\nevery_hours = 0\n"
+MORE = (
+    '[share.public]\npath = "public"\nguests = "write"\n'
+    "[samba]\nstreams = true\n[supervise]\non_nodes = true\n[versions]\nevery_hours = 0\n"
+)
 PROGRAM = '#!/bin/sh\nPYTHONPATH=/opt/program exec python3 /opt/program_on_node.py "$@"\n'
 
 
@@ -54,6 +57,9 @@ class ContainerOffice:
             main(["-c", str(self.pair.path), *words, "--json"])
         assert ended.value.code == 2 or out.getvalue(), err.getvalue()
         return None if ended.value.code == 2 else json.loads(out.getvalue())
+
+    def add_user(self, name):
+        self.pair.type(f"user add {name}", PASSWORD)
 
     def take_version(self):
         self.on_node(f"{places.PROGRAM} take")
@@ -98,7 +104,7 @@ def container_office(folder, more=""):
         pair.path.write_text(CLUSTER + more + MORE)
         node.write(str(settings.LOG_LEVEL_FILE), OwnersSamba().log_lines(settings.SPOOL_FILE))
         pair.serve(node)
-        node.run(f"cd {office.folder} && chgrp smb-shares . && chmod 2770 .", check=True)
+        node.run(f"install -d -m 2770 -g smb-shares {office.folder} /srv/files/public", check=True)
         rows = (f"{name},{PASSWORD},{'admins' * (name == ADMINISTRATOR)}\n" for name in (*USERS, ADMINISTRATOR))
         (folder / "users.csv").write_text(f"user,password,groups\n{''.join(rows)}")
         pair.type(f"user add --yes --from {folder / 'users.csv'}")

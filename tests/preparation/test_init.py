@@ -150,7 +150,7 @@ def test_bmcs_that_report_the_same_address_are_asked_for(ask, monkeypatch, capsy
 @pytest.mark.parametrize(
     ("typed", "webhook", "apprise", "repository"),
     [
-        (["", "nowhere", "nowhere"], "", (), ""),
+        (["nowhere", "nowhere"], "", (), ""),
         (
             ["https://chat.example.com/a", "the cloud", "sftp:nas@vault:/b"],
             "https://chat.example.com/a",
@@ -179,6 +179,14 @@ def test_alerts_and_backups_go_where_the_answers_say_and_only_silence_is_warned_
     assert (config.supervise.alerts.webhook, config.supervise.alerts.apprise, left) == (webhook, apprise, [])
     assert (config.backup.repository, len(config.backup.password)) == (repository, 32 * bool(repository))
     assert not list(left_out_problems(config, is_supervised=False))
+
+
+def test_what_is_put_off_stays_a_warning(ask, monkeypatch, tmp_path):
+    text, left = render_new_pair(ask()), ["", "Later"]
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr(click.termui, "visible_prompt_func", lambda _: left.pop(0))
+    config = loaded(tmp_path, text + safeguard_lines(*ask_about_safeguards(NewPairOptions())))
+    assert [one.code for one in left_out_problems(config, is_supervised=False)] == ["no-backup", "no-alerts"]
 
 
 def test_each_pair_gets_a_secret_of_its_own(ask, tmp_path):

@@ -33,7 +33,7 @@ class Room:
         if self.calls_left < 0:
             raise NoRoomError
 
-    def has_plenty(self):
+    def has_plenty(self, _count):
         return self.is_roomy
 
     def after_freeing(self, count):

@@ -36,7 +36,7 @@ from orchestrator.subjects.backup.nodes import (
     require_backup_section,
 )
 from orchestrator.subjects.backup.restore import follow_job
-from orchestrator.subjects.backup.sheet import SheetTrial, render_sheet, try_repository
+from orchestrator.subjects.backup.sheet import SheetTrial, render_sheet, try_and_note_sheet
 from orchestrator.subjects.backup.start import BackupResult, BackupWish, make_backup
 from orchestrator.subjects.backup.stop import stop_running_job
 from states.model.size_format import format_size
@@ -168,7 +168,7 @@ def print_sheet(obj: Options, place: str, as_json: bool) -> int:
 
     async def try_sheet(_: NodeScriptRunner, nodes: BackupNodes, known: KnownBackups) -> tuple[int | None, SheetTrial]:
         size = known.record.backup.bytes if known.record.backup else None
-        return size, await run_with_busy_notice("trying the repository", partial(try_repository, nodes, known))
+        return size, await run_with_busy_notice("trying the repository", partial(try_and_note_sheet, nodes, known))
 
     config = require_backup_section(read_config(obj), place)
     try:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 
-import anyio
 from attrs import evolve
 
 from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
@@ -26,6 +25,7 @@ from states.subjects.backup.problems import (
     RESTORE_UNFINISHED,
     backup_problems,
     describe_job,
+    sheet_problems,
 )
 
 ASK_SECONDS = 30
@@ -68,7 +68,8 @@ async def _ask_place(question: Question, place: str) -> Answer:
     )
     may_miss_job = any(name not in known.copies for name in question.running)
     problems = question.keep_raised(
-        found, lambda one: may_miss_job and not place and one.code == RESTORE_UNFINISHED.code
+        (*found, *sheet_problems(known.record, nodes.section.sheet_digest, place)),
+        lambda one: may_miss_job and not place and one.code == RESTORE_UNFINISHED.code,
     )
     job = known.job
     activities = [describe_job(job)] if job and not job.restores else []
@@ -89,7 +90,7 @@ async def _keep_schedule(question: Question, journal: Journal, nodes: BackupNode
         start_backup,
     )
 
-    config, facts, began = question.config, question.facts, anyio.current_time()
+    config, facts = question.config, question.facts
     known = await nodes.keep(known) if known.record.since else await nodes.keep(known, since=question.now)
     local, server = time.localtime(question.now), serving_node(config, facts)
     second_of_day = 3600 * local.tm_hour + 60 * local.tm_min + local.tm_sec
@@ -98,13 +99,10 @@ async def _keep_schedule(question: Question, journal: Journal, nodes: BackupNode
         return known
     holder = f"{own_holder_id()}-backup{SUPERVISOR_SUFFIX}"  # not that of a repair, so that the lease keeps them apart
 
-    def clock() -> float:
-        return question.now + anyio.current_time() - began
-
     # the alarm is made from the record. There, an attempt that has given way to a command counts as interrupted
     with suppress(RefusedError, StepFailedError, LeaseHeldError):
         await start_backup(
-            JobSite(question.remote, journal, SilentProgressListener(), holder, clock),
+            JobSite(question.remote, journal, SilentProgressListener(), holder, question.clock),
             facts,
             known,
             BackupWish(nodes.place),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterator, Mapping
 from typing import Annotated
@@ -70,6 +71,11 @@ class BackupSection:
     with a backup count. 0: delete none."""
     keep_months: Annotated[int, Range(0, 1200)] = 0
     """Beside these, keep the last backup of so many months. Values: months."""
+
+    @property
+    def sheet_digest(self) -> str:
+        """It changes with the password. It is short, so that it tells next to nothing about that."""
+        return hashlib.sha256(self.password.encode()).hexdigest()[:4]
 
     @property
     def shown_repository(self) -> str:

@@ -79,6 +79,14 @@ async def try_repository(nodes: BackupNodes, known: KnownBackups) -> SheetTrial:
     return SheetTrial(True)
 
 
+async def try_and_note_sheet(nodes: BackupNodes, known: KnownBackups) -> SheetTrial:
+    """A sheet that may open the repository ends the warning that there is none. Raises NodeFailedError."""
+    trial = await try_repository(nodes, known)
+    if trial.opens is not False:
+        await nodes.keep(await nodes.read(known.copies), sheet=nodes.section.sheet_digest)
+    return trial
+
+
 def render_sheet(config: Config, used_bytes: int | None, place: str = "") -> str:
     """Return the text of the sheet, with the secrets. `used_bytes`: of the last backup."""
     section = config.backup_places[place]

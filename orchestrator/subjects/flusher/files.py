@@ -9,7 +9,7 @@ from functools import cache
 from orchestrator.config import Config
 from orchestrator.config.mount_options import is_sync_written
 from orchestrator.subjects.flusher.on_node.settings import Settings
-from orchestrator.subjects.flusher.samba_lines import is_audited, is_flushed
+from orchestrator.subjects.flusher.samba_lines import flushes_after_fsync, is_audited, is_flushed
 from orchestrator.text.config_syntax_helpers import GENERATED_FILE_NOTICE
 from orchestrator.text.node_parts import PLACES
 from orchestrator.text.read_shell_scripts import PACKAGE
@@ -53,14 +53,19 @@ def flusher_settings(config: Config, node: str) -> Settings:
     flushed = {one.service or one.filesystem for one in shares if is_flushed(config, one)}
     mounts = {name: mount for name, mount in config.mounts.items() if name in flushed}
     gfs2 = [mount for name, mount in mounts.items() if config.has_gfs2 and not is_sync_written(config, name)]
+    dirsync = [] if config.has_gfs2 else list(mounts.values())
     return Settings(
         node=node,
         smb_conf=config.samba.smb_conf,
         gfs2_mounts=gfs2,
-        dirsync_mounts=[] if config.has_gfs2 else list(mounts.values()),
+        dirsync_mounts=dirsync,
         unflushed_shares=[name for name, one in config.share.items() if not one.sync],
         audits=any(is_audited(config, one) for one in shares),
-        journaled_mounts=[one for one in config.mounts.values() if config.has_gfs2 and one not in gfs2],
+        journaled_mounts=[
+            one for one in config.mounts.values() if flushes_after_fsync(config) and one not in (*gfs2, *dirsync)
+        ],
+        has_cache=bool(config.prepare.cache),
+        has_gfs2=config.has_gfs2,
     )
 
 

@@ -33,6 +33,11 @@ def is_flushed(config: Config, share: ShareSection) -> bool:
     return share.sync and config.samba.sync_names and _can_report(config, share)
 
 
+def flushes_after_fsync(config: Config) -> bool:
+    """Whether an fsync alone can leave a write in the memory of a thin pool or a cache."""
+    return config.has_gfs2 or bool(config.prepare.cache)
+
+
 def has_flusher(config: Config) -> bool:
     """Whether any share reports to it."""
     return any(is_audited(config, one) or is_flushed(config, one) for one in config.share.values())
@@ -51,7 +56,9 @@ def report_lines(config: Config, share: ShareSection) -> tuple[str, ...]:
         return ()
     user = f"{UNPROVEN}%U" if "forceuser" in map(option_id, share.options) else "%u"
     prefix = f"{'' if waits else UNFLUSHED}{MARK}|%d|{user}|%I|%m"
-    operations = " ".join((*(OPERATIONS if waits else AUDITED_OPERATIONS), *[FSYNC] * (config.has_gfs2 and share.sync)))
+    operations = " ".join(
+        (*(OPERATIONS if waits else AUDITED_OPERATIONS), *[FSYNC] * (flushes_after_fsync(config) and share.sync))
+    )
     failures = " ".join(WRITE_OPERATIONS) if is_audited(config, share) else "none"
     values = {"prefix": prefix, "success": operations, "failure": failures, "syslog": "no"}
     return tuple(f"full_audit:{key} = {value}" for key, value in values.items())

@@ -14,9 +14,9 @@ from pathlib import Path
 
 from attrs import Factory, define
 
+from orchestrator.subjects.placing.finish import finish_writing
 from orchestrator.subjects.placing.on_node import opened
 from orchestrator.subjects.placing.todays_rights import WHY_CLOSED
-from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
 from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.compare import find_damage
 from orchestrator.subjects.ransomware.samples import NewFiles, read_sample
@@ -26,7 +26,7 @@ from orchestrator.subjects.recycle.former_folders import FormerFolders
 from orchestrator.subjects.shares.section import BIN_NAMES, STATE_FOLDER
 from orchestrator.subjects.versions.copy_back import CLOSED, FAILED, KEPT, NEW, Changes, CopyBack, folder_at, status_of
 from orchestrator.subjects.versions.hiding import withdrawn_paths
-from orchestrator.subjects.versions.node_tools import read_note, replace_file, run, sync_paths
+from orchestrator.subjects.versions.node_tools import read_note, replace_file, sync_paths
 from orchestrator.subjects.versions.places import whole_version
 from states.subjects.ransomware.damage import FileSample, looks_saved_again, may_be_damaged, weigh_damage
 from states.subjects.ransomware.incident import RansomwareIncident, last_good_version
@@ -233,8 +233,11 @@ class Undo:
         for path, why in sorted(self.kept.items()):
             changes.add(KEPT, tuple(path.split("/")), why)
         if writes:
-            join_quotas(str(self.top), (path.split("/") for path in (*self.sources, *self.from_bin)))
-            run("sync", "-f", str(self.top))  # first, because only the plan finds a file that a power cut has torn
+            # first, because only the plan finds a file that a power cut has torn
+            finish_writing(
+                str(self.top), (one.split("/") for one in (*self.sources, *self.from_bin)), changes.grown_bytes
+            )
+            changes.grown_bytes.clear()
             if FAILED not in changes.counts and self._unfinished_file.exists():
                 self._unfinished_file.unlink()
                 sync_paths(self._unfinished_file.parent)

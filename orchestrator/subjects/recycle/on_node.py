@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 
-from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
+from orchestrator.subjects.placing.finish import finish_writing
 from orchestrator.subjects.recycle.bin import (
     files_in,
     last_deleted,
@@ -36,8 +36,7 @@ def take_out(
             places = {one: one.former_names if target == source else (*target, *below[one]) for one in files}
             files = [one for one in files if put_back(mount, top, one, places[one], since, former)]
     if target is not None:
-        join_quotas(mount, [target])
-        run("sync", "-f", mount)
+        finish_writing(mount, [target])
     return {
         "count": len(files),
         "size": sum(one.size for one in files),

@@ -28,8 +28,10 @@ from states.model.change import Change
 ON_DEMAND = "rpc start on demand helpers"
 DROP_IN = f"""\
 # {GENERATED_FILE_NOTICE}
-# Starts samba-dcerpcd, unless smb.conf says that you do. It listens only on this node, and it ends with smbd.
 [Service]
+# With this capability, GFS2 would not count what administrators write for any quota.
+CapabilityBoundingSet=~CAP_SYS_RESOURCE
+# Starts samba-dcerpcd, unless smb.conf says that you do. It listens only on this node, and it ends with smbd.
 ExecStartPost=-/bin/sh -c 'unset NOTIFY_SOCKET; \\
     testparm -s --parameter-name="{ON_DEMAND}" 2>/dev/null | grep -qx Yes && \\
     exec /usr/libexec/samba/samba-dcerpcd --foreground --libexec-rpcds --option="{ON_DEMAND}=no" \\

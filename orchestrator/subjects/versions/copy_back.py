@@ -1,8 +1,8 @@
 """Gives files the contents, streams and times that they had in a version. Runs on a node, as root.
 
 Clients may change any name at any moment. So each folder is opened from the one above it, and never through a link.
-A changed file is written under another name, which then replaces it, unless somebody has saved it meanwhile. A large
-file, one with several names, and each file in a full pool gets only the blocks that differ. Those were written after the
+A changed file is written under another name, which then replaces it, unless somebody has saved it meanwhile. A file
+with several names, and one whose copy would not fit, gets only the blocks that differ. Those were written after the
 version, so they take no new room. A file gets its time last, so one that was cut short is found again by the next run.
 """
 
@@ -38,8 +38,8 @@ PIECE_BYTES, BLOCK_BYTES = 1 << 20, 64 << 10
 MOST_LISTED = 1000
 THREADS, SMALL_FILE_BYTES = 32, 128 << 10
 """Only small files are written side by side, so that little is under way when the pool's room ends."""
-MOST_COPIED_BYTES = 16 << 20
-"""A larger file is rewritten in place."""
+SPARE_BYTES = 16 << 20
+"""So much has to stay free beside a copy."""
 CLOCKS_DIFFER_SECONDS = 60
 """A ctime that is further ahead is from a wrong clock."""
 SAVED_MEANWHILE = "somebody has saved it since the restore began"
@@ -59,8 +59,8 @@ class RoomWatch(Protocol):
     def before_writing(self, count: int) -> None:
         """Raises an error if the pool has no room for so many bytes."""
 
-    def has_plenty(self) -> bool:
-        """Whether files can be copied, and no version has to give way for that."""
+    def has_plenty(self, count: int) -> bool:
+        """Whether so many bytes can be copied, and no version has to give way for that."""
 
     def after_freeing(self, count: int) -> None:
         """Note that so many bytes have become free in the file system, and can be given back to the pool."""
@@ -70,7 +70,7 @@ class RoomWatch(Protocol):
 class Changes:
     """The changes of a restore. `counts`: by what is done to a name. `listed`: the first names of each kind.
     `written_bytes`: of file data. `new_inodes`: less those that become free. `free_inodes`: of the file system
-    before the restore; None if it has no such limit."""
+    before the restore; None if it has no such limit. `grown_bytes`: the blocks that the files of each owner have got."""
 
     counts: Counter[str] = Factory(Counter)
     listed: list[tuple[str, str, str]] = Factory(list)  # what is done, path, why it failed
@@ -78,6 +78,7 @@ class Changes:
     seen: int = 0
     new_inodes: int = 0
     free_inodes: int | None = None
+    grown_bytes: Counter[int] = Factory(Counter)
 
     def add(self, kind: str, names: Names, why: str = "", *, is_further_name: bool = False) -> None:
         """Count a change to one name, and list it if it is among the first MOST_LISTED of its kind."""
@@ -406,7 +407,9 @@ class CopyBack:
                 self._require_unsaved(found)
                 # whoever has put another file here may still have it open, and must not get the old content through it
                 is_another = (was.st_ino, was.st_uid) != (found.st_ino, found.st_uid) or found.st_nlink > was.st_nlink
-                copies = (is_another or found.st_nlink == 1) and self._has_room_for_copy(was.st_size)
+                copies = (is_another or found.st_nlink == 1) and self._has_room_for_copy(
+                    min(was.st_size, was.st_blocks * 512)
+                )
                 if is_another or copies:
                     stack.close()
                     old, file = stack.enter_context(opened(old_name, READ, old_above)), None
@@ -434,11 +437,11 @@ class CopyBack:
         return seems_alike and not any(_differing_runs(old, file))
 
     def _has_room_for_copy(self, size: int) -> bool:
-        if self.room is None or size > MOST_COPIED_BYTES:
+        if self.room is None:
             return False
         free, inodes = os.fstatvfs(self.top), self._free_inodes()
-        has_blocks = free.f_bavail * free.f_frsize > THREADS * size + MOST_COPIED_BYTES
-        return has_blocks and (inodes is None or inodes > THREADS) and self.room.has_plenty()
+        has_blocks = free.f_bavail * free.f_frsize > size + THREADS * SMALL_FILE_BYTES + SPARE_BYTES
+        return has_blocks and (inodes is None or inodes > THREADS) and self.room.has_plenty(size)
 
     def _free_inodes(self) -> int | None:
         found = os.fstatvfs(self.top)
@@ -474,9 +477,11 @@ class CopyBack:
     def write_in_place(self, old: int, rights: FileRights, file: int, room: RoomWatch) -> None:
         """Give the open `file` these rights, and the content and times of the open file `old`. Only blocks that differ
         are written."""
-        was = os.fstat(old)
+        was, made = os.fstat(old), os.fstat(file)
         room.before_writing(0)
         _give_rights(file, rights)
+        is_new_and_uncounted = not made.st_size and made.st_uid == rights.user  # a change of the owner is counted
+        counted_blocks = 0 if is_new_and_uncounted else os.fstat(file).st_blocks
         for offset, data in _differing_runs(old, file):
             room.before_writing(len(data))
             done = 0
@@ -485,6 +490,8 @@ class CopyBack:
             with _COUNTING:
                 self.changes.written_bytes += done
                 self.on_progress(self.changes)
+        with _COUNTING:
+            self.changes.grown_bytes[rights.user] += (os.fstat(file).st_blocks - counted_blocks) * 512
         if (size := os.fstat(file).st_size) != was.st_size:
             os.ftruncate(file, was.st_size)
             room.after_freeing(max(size - was.st_size, 0))

@@ -17,15 +17,15 @@ from pathlib import Path
 from attrs import define
 
 from orchestrator.subjects.clients.holders import FileHolders
+from orchestrator.subjects.placing.finish import finish_writing
 from orchestrator.subjects.placing.on_node import opened
-from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
 from orchestrator.subjects.ransomware import records
 from orchestrator.subjects.ransomware.records import read_incidents, read_mass_changes
 from orchestrator.subjects.versions import covers, hiding, places, writers
 from orchestrator.subjects.versions.answers import NodeError, answer
 from orchestrator.subjects.versions.copy_back import CopyBack, folder_at, status_of
 from orchestrator.subjects.versions.covers import other_spelling, similar_paths, spelling_of
-from orchestrator.subjects.versions.node_tools import mount_points, run
+from orchestrator.subjects.versions.node_tools import mount_points
 from orchestrator.subjects.versions.restoring import PoolWatch, changes_to_json, restoring
 from orchestrator.subjects.versions.room_records import backup_snapshot_time, end_backup
 from orchestrator.subjects.versions.settings import GuardSettings, VersionedMount
@@ -127,8 +127,7 @@ class Commands:
             copier.began_at = min(kept_at or copier.began_at, copier.began_at)
             changes = copier.run(tuple(source), tuple(target))
         if writes:
-            join_quotas(path, [target])
-            run("sync", "-f", path)
+            finish_writing(path, [target], changes.grown_bytes)
         return changes_to_json(changes)
 
     def hidden(self) -> list[Hiding]:

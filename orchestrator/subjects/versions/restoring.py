@@ -14,9 +14,9 @@ from attrs import Factory, asdict, define
 
 from orchestrator.subjects.versions import places
 from orchestrator.subjects.versions.answers import NodeError, say
-from orchestrator.subjects.versions.copy_back import MOST_COPIED_BYTES, Changes
+from orchestrator.subjects.versions.copy_back import SPARE_BYTES, Changes
 from orchestrator.subjects.versions.node_tools import run, unwritten_bytes
-from orchestrator.subjects.versions.store import VersionStore
+from orchestrator.subjects.versions.store import ThinVolume, VersionStore
 from states.subjects.versions.room import MIB, PoolLevel
 
 ASK_POOL_BYTES = 2 * MIB
@@ -45,8 +45,10 @@ class PoolWatch:
         with self._lock:
             self._freed_bytes += count
 
-    def has_plenty(self) -> bool:
+    def has_plenty(self, count: int) -> bool:
         """See RoomWatch."""
+        if count > SPARE_BYTES:
+            return _has_enough(self.store.read_volume(), count)
         self.before_writing(0)
         return self._has_plenty
 
@@ -76,12 +78,14 @@ class PoolWatch:
 
     def _spare_bytes(self) -> int:
         volume = self.store.read_volume()
-        self._has_plenty = (
-            volume is not None and volume.use.room(unwritten_bytes() + MOST_COPIED_BYTES) is PoolLevel.ENOUGH
-        )
+        self._has_plenty = _has_enough(volume, 0)
         if volume is None or volume.use.room() is PoolLevel.LAST:
             return 0
         return volume.use.bytes_above(PoolLevel.LAST) - RESERVE_BYTES
+
+
+def _has_enough(volume: ThinVolume | None, count: int) -> bool:
+    return volume is not None and volume.use.room(unwritten_bytes() + count + SPARE_BYTES) is PoolLevel.ENOUGH
 
 
 def changes_to_json(changes: Changes) -> dict[str, object]:

@@ -19,6 +19,7 @@ BACKUP_LACKS_FILES = ProblemKind("backup-lacks-files", Severity.WARNING, is_priv
 TRIAL_FAILED = ProblemKind("trial-restore-failed", Severity.WARNING, is_private=True)
 TRIAL_OLD = ProblemKind("trial-restore-old", Severity.WARNING)
 EXPIRY_FAILED = ProblemKind("backup-expiry-failed", Severity.WARNING, is_private=True)
+NO_SHEET = ProblemKind("no-backup-sheet", Severity.WARNING)
 RESTORE_UNFINISHED = ProblemKind("restore-unfinished", Severity.CRITICAL, comes_first=True, is_private=True)
 ALARM_KINDS = (
     BACKUP_FAILED,
@@ -27,6 +28,7 @@ ALARM_KINDS = (
     TRIAL_FAILED,
     TRIAL_OLD,
     EXPIRY_FAILED,
+    NO_SHEET,
     RESTORE_UNFINISHED,
 )
 PAUSED = (
@@ -182,6 +184,21 @@ def backup_problems(
         what = f"a restore from the backup is not tried as often as trial_days = {schedule.trial_days:g} asks"
         advice = Advice("to try one now", (*again, "--trial"))
         yield Problem(TRIAL_OLD, subject, what, describe_job(job) if job else "each trial was interrupted", advice)
+
+
+def sheet_problems(record: BackupRecord, digest: str, place: str) -> Iterator[Problem]:
+    """Yield a problem if there is a backup, and its password may be nowhere but in this building."""
+    if record.backup is not None and record.sheet != digest:
+        yield Problem(
+            NO_SHEET,
+            section_of_place(place),
+            "after a fire, nobody could open the backup without its password",
+            "no sheet with the present password was printed",
+            Advice(
+                "to print it, so that you can keep it elsewhere",
+                orchestrate_command("backups", "sheet", *place_option(place)),
+            ),
+        )
 
 
 def _why_overdue(record: BackupRecord, job: JobOnNode | None, again: tuple[str, ...]) -> tuple[str, Advice]:

@@ -101,7 +101,7 @@ class BackupRecord:
     newer of two records is known without a clock. `since`: when the pair got this repository. `started`: the last
     attempt. `skipped`: when a person last stopped a backup. A failure stays until the same work succeeds.
     `storing_on`: the node that has got the last attempt, until it has noted the result. `disks`: in the order of
-    their first backups."""
+    their first backups. `sheet`: a digest of the last sheet that was printed."""
 
     serial: int = 0
     repository: str = ""
@@ -115,6 +115,7 @@ class BackupRecord:
     storing_on: str = ""
     expiry_failure: Failure | None = None
     disks: tuple[BackupDisk, ...] = ()
+    sheet: str = ""
 
     def to_json(self) -> dict[str, Any]:
         """Return the record in the JSON form that `parse_record` reads."""
@@ -140,6 +141,7 @@ def parse_record(text: str) -> BackupRecord:
             str(found.get("storing_on", "")),
             found.get("expiry_failure") and Failure.from_json(found["expiry_failure"]),
             tuple(BackupDisk(str(one["id"]), _seconds(one["at"])) for one in found.get("disks", ())),
+            str(found.get("sheet", "")),
         )
     except (ValueError, KeyError, TypeError, OverflowError):
         return BackupRecord()

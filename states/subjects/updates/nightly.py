@@ -30,7 +30,7 @@ MOST_DAYS_BY_HAND = 14
 NO_OBSTACLE = frozenset(
     {
         UPDATES_NOT_INSTALLED.code,
-        *("no-backup", "backup-failed", "backup-old", "backup-lacks-files"),
+        *("no-backup", "no-backup-sheet", "backup-failed", "backup-old", "backup-lacks-files"),
         *("trial-restore-failed", "trial-restore-old", "verify-overdue", "next-kernel"),
         *("no-alerts", "alerts-not-delivered", "ups-battery-worn", "ups-not-ready"),
         *("file-system-full", "quota-nearly-full", "versions-short", "no-new-versions"),

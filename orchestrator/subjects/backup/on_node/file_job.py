@@ -33,6 +33,7 @@ from orchestrator.subjects.backup.on_node.lookup import as_listed, folders_along
 from orchestrator.subjects.clients.holders import FileHolders
 from orchestrator.subjects.placing.audience import with_access_of
 from orchestrator.subjects.placing.file_rights import FileRights, read_rights, set_rights, unless_attribute_is_missing
+from orchestrator.subjects.placing.finish import finish_writing
 from orchestrator.subjects.placing.on_node import (
     DEFAULT_ACL,
     FATAL_ERRORS,
@@ -42,7 +43,6 @@ from orchestrator.subjects.placing.on_node import (
     rename_without_replacing,
 )
 from orchestrator.subjects.placing.todays_rights import WHY_CLOSED, TodaysRights
-from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
 
 STAGING_FOLDER, TREE = "fetched", "tree"
 READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
@@ -91,8 +91,7 @@ class FileRestore(NodeJob):
         placer = TreeMover(request)
         with opened(str(staging / TREE), OPEN_FOLDER) as tree:
             placer.run(tree, top)
-        join_quotas(request["mount"], [request["target"]])
-        run_tool("sync", "-f", str(staging))
+        finish_writing(request["mount"], [request["target"]])
         changes = placer.changes
         for path, why in too_long.items():
             changes.add(FAILED, path_of(request["target"]) + path[len(path_of(request["source"])) :], why)

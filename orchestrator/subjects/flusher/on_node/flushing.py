@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from orchestrator.subjects.flusher.on_node import journals
 from orchestrator.subjects.flusher.on_node.fuse import Release
-from orchestrator.subjects.flusher.on_node.reports import Report
+from orchestrator.subjects.flusher.on_node.reports import FSYNC, NAME_OPERATIONS, Report
 
 
 class Change(NamedTuple):
@@ -25,10 +25,10 @@ class Change(NamedTuple):
 
 
 class MountFlusher:
-    """For one mount. `journal`: that of a GFS2; None if the mount has `dirsync`."""
+    """For one mount. `has_dirsync`: it flushes names by itself. `has_cache`: see `reports.FSYNC`."""
 
-    def __init__(self, mount: str, journal: journals.Gfs2Journal | None) -> None:
-        self.mount, self.journal = mount, journal
+    def __init__(self, mount: str, journal: journals.Journal, *, has_dirsync: bool, has_cache: bool) -> None:
+        self.mount, self.journal, self.has_dirsync, self.has_cache = mount, journal, has_dirsync, has_cache
         self.waiting: queue.SimpleQueue[Change] = queue.SimpleQueue()
 
     def run(self) -> None:
@@ -56,15 +56,19 @@ class MountFlusher:
             return report.path == change.writes_to and _size_of_file(report.path) is not None
         # A client needs an open file to set an ACL. A younger file is being created, and `dirsync` has flushed its name.
         is_acl = report.operation == "fset_nt_acl"
-        return is_acl and not self.journal and journals.born_at(report.path) > change.opened_at
+        return is_acl and self.has_dirsync and not self.has_cache and journals.born_at(report.path) > change.opened_at
 
     def _flush(self, reports: Sequence[Report]) -> None:
+        committed = (FSYNC, *NAME_OPERATIONS * self.has_dirsync)
+        uncommitted = {one.path for one in reports if one.operation not in committed}
         try:
-            if self.journal and reports:
-                self.journal.flush()
-            else:
-                for path in {one.path for one in reports}:
+            if self.has_dirsync:
+                for path in uncommitted:
                     journals.flush_inode(self.mount, path)
+            elif uncommitted:
+                self.journal.flush()
+            if reports and (self.has_cache or not uncommitted):
+                self.journal.flush()
         except OSError:  # the volume is full, or the name is that of a stream or has changed meanwhile
             journals.flush_file_system(self.mount)
 

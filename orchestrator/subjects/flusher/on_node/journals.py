@@ -7,6 +7,7 @@ import fcntl
 import os
 import stat
 import struct
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -54,18 +55,14 @@ def born_at(path: str) -> float:
     return float(seconds + nanoseconds / 1e9)
 
 
-class Gfs2Journal:
-    """This node's journal of one GFS2. All changes of the node pass through it in order.
+class Journal:
+    """This node's journal of one file system. Before its last block, each commit flushes the disks of both nodes.
 
-    fsync writes that journal twice, and the inode in between. GFS2 writes it just once before it gives a file the flag
-    for journaled data (do_gfs2_set_flags in fs/gfs2/file.c), which takes less than half the time. No manual promises
-    that, so each flush checks that the journal's head has moved.
+    A flush of the block device would not do. DRBD confirms an empty flush before the other node has made it.
     """
 
     def __init__(self, mount: str, handle: str) -> None:
         self._handle = Path(mount, handle)
-        self._status: dict[int, Path | None] = {}
-        self._flag_flushes = True
 
     def flush(self) -> None:
         """Write the journal. The empty file for that is made again if it was lost."""
@@ -74,16 +71,36 @@ class Gfs2Journal:
             _opened(self._handle.parent, os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW) as folder,
             _opened(self._handle.name, os.O_RDONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK, folder) as file,
         ):
-            device = os.fstat(file).st_dev
-            if self._flag_flushes and (head := self._head(device)):
-                os.utime(file)  # the journal is written only for a file that it has a change of
-                for flags in (0, FS_JOURNAL_DATA_FL):
-                    fcntl.ioctl(file, FS_IOC_SETFLAGS, struct.pack("l", flags))
-                self._flag_flushes = self._head(device) != head
-                if self._flag_flushes:
-                    return
-            os.utime(file)
-            os.fsync(file)
+            self._commit(file)
+
+    def _commit(self, file: int) -> None:
+        os.utime(file, ns=(0, time.time_ns()))
+        os.fsync(file)
+
+
+class Gfs2Journal(Journal):
+    """All changes of the node pass through it in order.
+
+    fsync writes that journal twice, and the inode in between. GFS2 writes it just once before it gives a file the flag
+    for journaled data (do_gfs2_set_flags in fs/gfs2/file.c), which takes less than half the time. No manual promises
+    that, so each flush checks that the journal's head has moved.
+    """
+
+    def __init__(self, mount: str, handle: str) -> None:
+        super().__init__(mount, handle)
+        self._status: dict[int, Path | None] = {}
+        self._flag_flushes = True
+
+    def _commit(self, file: int) -> None:
+        device = os.fstat(file).st_dev
+        if self._flag_flushes and (head := self._head(device)):
+            os.utime(file)  # the journal is written only for a file that it has a change of
+            for flags in (0, FS_JOURNAL_DATA_FL):
+                fcntl.ioctl(file, FS_IOC_SETFLAGS, struct.pack("l", flags))
+            self._flag_flushes = self._head(device) != head
+            if self._flag_flushes:
+                return
+        super()._commit(file)
 
     def _head(self, device: int) -> str:
         """Empty before Linux 5.13."""

@@ -79,7 +79,8 @@ class ReportListener:
         before, process.flushed = process.flushed, None
         flusher = self._flusher_of(report)
         is_done = before is not None and reports.completes(before, report)
-        if flusher is None or is_done or not reports.needs_flush(report, has_dirsync=flusher.journal is None):
+        has_safe_names = flusher is not None and flusher.has_dirsync and not flusher.has_cache
+        if flusher is None or is_done or not reports.needs_flush(report, has_dirsync=has_safe_names):
             release()
         else:
             process.flushed = report

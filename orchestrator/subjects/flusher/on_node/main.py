@@ -11,12 +11,12 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from orchestrator.subjects.flusher.on_node import fuse, mounts, smbd
 from orchestrator.subjects.flusher.on_node.flushing import MountFlusher
-from orchestrator.subjects.flusher.on_node.journals import Gfs2Journal
+from orchestrator.subjects.flusher.on_node.journals import Gfs2Journal, Journal
 from orchestrator.subjects.flusher.on_node.keeper import Keeper, replace_text
 from orchestrator.subjects.flusher.on_node.listener import ReportListener
 from orchestrator.subjects.flusher.on_node.logins import LoginGate
@@ -41,10 +41,8 @@ def serve(settings: Settings) -> None:
     fuse.unmount(FUSE_DIR)
     SPOOL_DIR.mkdir(0o700, parents=True, exist_ok=True)
     logins = LoginGate()
-    keeper, handle = Keeper(settings, logins), JOURNAL_HANDLE.format(node=settings.node)
-    gfs2_mounts = (*keeper.gfs2_mounts, *map(os.path.realpath, settings.journaled_mounts))
-    flushers = [MountFlusher(one, Gfs2Journal(one, handle)) for one in gfs2_mounts]
-    flushers += [MountFlusher(os.path.realpath(one), None) for one in settings.dirsync_mounts]
+    keeper = Keeper(settings, logins)
+    flushers = list(_mount_flushers(settings))
     files = fuse.LogFileSystem(LOG_FILE, ReportListener(keeper, flushers))
     # While systemd has a copy of the device, the end of this process lets no waiting smbd go on. `stand_down` does that.
     _tell_systemd("FDSTOREREMOVE=1\nFDNAME=fuse")
@@ -67,6 +65,14 @@ def serve(settings: Settings) -> None:
             if time.monotonic() - told_at > SIGN_OF_LIFE_SECONDS:
                 told_at = time.monotonic()
                 _tell_systemd("WATCHDOG=1")
+
+
+def _mount_flushers(settings: Settings) -> Iterator[MountFlusher]:
+    handle = JOURNAL_HANDLE.format(node=settings.node)
+    for named in (*settings.gfs2_mounts, *settings.journaled_mounts, *settings.dirsync_mounts):
+        mount = os.path.realpath(named)
+        journal = (Gfs2Journal if settings.has_gfs2 else Journal)(mount, handle)
+        yield MountFlusher(mount, journal, has_dirsync=named in settings.dirsync_mounts, has_cache=settings.has_cache)
 
 
 def stand_down(settings: Settings) -> None:

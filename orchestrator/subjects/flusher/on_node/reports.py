@@ -20,7 +20,8 @@ OPERATIONS = (*NAME_OPERATIONS, *INODE_OPERATIONS, *WRITE_OPERATIONS)
 """Samba has these names from 4.15 on. A new folder is reported by create_file, too."""
 FSYNC = "fsync_recv"
 """GFS2's fsync sends no flush after the data (gfs2_fsync in fs/gfs2/file.c). A thin pool has the place of a new chunk only
-in its memory until the next flush, and so does dm-writecache. So on GFS2, each fsync is followed by one."""
+in its memory until the next flush. So does dm-writecache, even for the last block of a journal, because it ignores FUA on
+an SSD (writecache_map_write in dm-writecache.c). So on GFS2 and with a cache, each fsync is followed by a flush."""
 RESULT = r"(?:ok|(?P<failure>fail) \([^|]*\))"
 """Only writes are also reported if they fail."""
 LINE = re.compile(

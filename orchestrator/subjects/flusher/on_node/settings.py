@@ -15,7 +15,8 @@ NOT_REPORTED, NOT_SLOWED, STAYS_SYNC = "not-reported", "not-slowed", "stays-sync
 class Settings(NamedTuple):
     """`gfs2_mounts`: they have the option `sync` unless the flusher stands in for it. `dirsync_mounts`: their names are
     safe without the flusher. `unflushed_shares`: those with `sync = false`. `audits`: a guard reads the spool.
-    `journaled_mounts`: further GFS2 mounts, whose journal is written only after an fsync."""
+    `journaled_mounts`: further mounts, whose journal is written only after an fsync. `has_cache`: an SSD takes
+    the writes before the disks do."""
 
     node: str
     smb_conf: str
@@ -24,6 +25,8 @@ class Settings(NamedTuple):
     unflushed_shares: list[str]
     audits: bool
     journaled_mounts: Sequence[str] = ()
+    has_cache: bool = False
+    has_gfs2: bool = True
 
 
 FUSE_DIR = Path(RUN, "flusher")
@@ -34,4 +37,4 @@ STATE_FILE = Path(RECORD_PATHS["FLUSHER_FILE"])
 SPOOL_DIR = Path(RUN, "audit")
 SPOOL_FILE = SPOOL_DIR / "spool"  # the lines for the audit log. The guard of the versions takes out what it has read
 LOG_LEVEL_FILE = SPOOL_DIR / "samba.conf"  # lines for [global] that send the class full_audit to its file
-JOURNAL_HANDLE = ".orchestrate/flush-{node}"  # an empty file on each GFS2
+JOURNAL_HANDLE = ".orchestrate/flush-{node}"  # an empty file, whose fsync writes the journal

@@ -7,7 +7,6 @@ import json
 import os
 import signal
 import stat
-import subprocess
 import sys
 import tempfile
 import threading
@@ -21,8 +20,8 @@ from orchestrator.subjects.contents.on_node.walk import open_path
 from orchestrator.subjects.move_in.on_node.merge import Merge
 from orchestrator.subjects.move_in.on_node.old_rights import OldRights
 from orchestrator.subjects.move_in.on_node.old_server import SourceError, opened_server
+from orchestrator.subjects.placing.finish import finish_writing
 from orchestrator.subjects.quotas.on_node.record import SHARE_OWNERS
-from orchestrator.subjects.quotas.on_node.share_owner import join_quotas
 
 PROGRESS_SECONDS, MOST_NAMES = 0.5, 100
 
@@ -75,8 +74,7 @@ def _merge(request: Request, *, writes: bool) -> dict[str, Any]:
             merge.run(
                 staging, lambda path: holders.holder_of("/".join((*names, path))), show, has_streams=request.has_streams
             )
-            join_quotas(request.mount, [names])
-            subprocess.run(["sync", "-f", request.mount], check=True)
+            finish_writing(request.mount, [names])
         else:
             merge.preview()
     return {

@@ -12,11 +12,13 @@ import os
 import pwd
 import stat
 import struct
-from collections.abc import Iterator
+import zlib
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from orchestrator.subjects.move_in.on_node.old_server import SMB_ACL, UNREADABLE_ACLS, Entry, OldServer
+from orchestrator.subjects.move_in.on_node import nfs4_acl
+from orchestrator.subjects.move_in.on_node.old_server import NFS4_ACLS, SMB_ACL, UNREADABLE_ACLS, Entry, OldServer
 from orchestrator.subjects.placing import audience
 from orchestrator.subjects.placing.file_rights import FileRights, read_rights, set_rights
 from orchestrator.subjects.quotas.on_node.record import SHARE_OWNERS
@@ -27,6 +29,8 @@ ALL_USERS_GROUPS = ("users", "domain users", "none", "smb-shares")
 ALL_USERS_SID = "S-1-5-32-545"
 ALL_USERS_RID = "-513"
 NO_NUMBER = 0xFFFFFFFF
+HAS_DACL, IS_PROTECTED, IS_SELF_RELATIVE = 0x0004, 0x1000, 0x8000
+TO_FILES_AND_FOLDERS, INHERIT_ONLY = 0x03, 0x08
 
 
 class OldAcls(NamedTuple):
@@ -36,6 +40,7 @@ class OldAcls(NamedTuple):
     default: bytes = b""
     windows: acl.Descriptor | None = None
     is_unreadable: bool = False
+    nfs4: tuple[nfs4_acl.Nfs4Ace, ...] | None = None
 
 
 class NewRights(NamedTuple):
@@ -84,6 +89,7 @@ def _parse_acls(found: dict[str, bytes]) -> OldAcls:
         windows = acl.parse_descriptor(found[SMB_ACL], 0) if SMB_ACL in found else None
         if blob := found.get(acl.WINDOWS_ACL):
             windows = acl.parse_descriptor(blob, acl.start_of_descriptor(blob))
+        nfs4 = next((nfs4_acl.parse_nfs4_acl(one, found[one]) for one in NFS4_ACLS if one in found), None)
     except (ValueError, IndexError, struct.error):
         return OldAcls(is_unreadable=True)
     is_unreadable = not found.keys().isdisjoint(UNREADABLE_ACLS) or any(
@@ -93,7 +99,8 @@ def _parse_acls(found: dict[str, bytes]) -> OldAcls:
         found.get(acl.ACCESS_ACL, b""),
         found.get(acl.DEFAULT_ACL, b""),
         None if is_unreadable else windows,
-        is_unreadable,
+        is_unreadable or (nfs4 is not None and windows is not None),
+        nfs4,
     )
 
 
@@ -106,6 +113,7 @@ class OldRights:
         self._acls: dict[int, OldAcls] = {}  # by the hash of the path, because there may be millions
         self._distinct: dict[OldAcls, OldAcls] = {}
         self._sids: dict[bytes, bytes | None] = {}
+        self._nfs4_names: dict[str, tuple[bool, str]] = {}
         self._known: dict[object, NewRights] = {}
         self.unknown_names: set[str] = set()
         server.read_acls(self._keep)
@@ -123,6 +131,7 @@ class OldRights:
                 one for one in (*_entries(acls.access), *_entries(acls.default)) if one.tag in (acl.USER, acl.GROUP)
             )
             yield from (acl.sid(22, 1 if one.tag == acl.USER else 2, one.number) for one in named)
+            yield from (acl.sid(22, 1 + one.is_group, int(one.who)) for one in acls.nfs4 or () if one.who.isdecimal())
             if acls.windows:
                 yield from filter(None, (acls.windows.owner, *(one.trustee for one in acls.windows.aces)))
 
@@ -141,10 +150,11 @@ class OldRights:
         return bool(self._server.why_no_acls) or self._acls.get(hash("/".join(names)), OldAcls()).is_unreadable
 
     def _translate(self, entry: Entry, acls: OldAcls) -> NewRights:
-        windows = acls.windows and self._windows_acl(acls.windows)
-        if acls.windows and not windows:
+        old = acls.windows if acls.nfs4 is None else self._as_windows_acl(entry, acls.nfs4)
+        windows = old and self._windows_acl(old)
+        if old and not windows:
             return NewRights(is_closed=not self._opens_unknown)
-        if self._server.has_unix_rights:
+        if self._server.has_unix_rights and acls.nfs4 is None:  # beside an NFSv4 ACL, a mode is only its summary
             named = ((acl.ACCESS_ACL, acls.access), (acl.DEFAULT_ACL, acls.default))
             attributes = {name: self._posix_acl(one) for name, one in named if one}
             unix = FileRights(self._number(1, entry.uid), self._number(2, entry.gid), entry.mode, attributes)
@@ -155,6 +165,34 @@ class OldRights:
         if windows and entry.is_folder and not _admits_all(windows) and NewRights(unix).is_open:
             unix = _passable_only_for(windows, unix)
         return NewRights(unix, windows)
+
+    def _as_windows_acl(self, entry: Entry, aces: Sequence[nfs4_acl.Nfs4Ace]) -> acl.Descriptor:
+        """An entry for the owner or the group that new files inherit means their own owner and group."""
+        owner, found = acl.sid(22, 1, entry.uid), []
+        own = {nfs4_acl.OWNER: (owner, acl.sid(3, 0)), nfs4_acl.GROUP: (acl.sid(22, 2, entry.gid), acl.sid(3, 1))}
+        for one in aces:
+            if one.who not in own:
+                found.append(acl.Ace(one.kind, one.flags, one.mask, self._sid_of(one)))
+                continue
+            if not one.flags & INHERIT_ONLY:
+                found.append(acl.Ace(one.kind, 0, one.mask, own[one.who][0]))
+            if one.flags & TO_FILES_AND_FOLDERS:
+                found.append(acl.Ace(one.kind, one.flags | INHERIT_ONLY, one.mask, own[one.who][1]))
+        return acl.Descriptor(HAS_DACL | IS_PROTECTED | IS_SELF_RELATIVE, owner, b"", b"", tuple(found))
+
+    def _sid_of(self, ace: nfs4_acl.Nfs4Ace) -> bytes:
+        """A name gets a SID of its own, which is looked up at once."""
+        if ace.who == nfs4_acl.EVERYONE:
+            return acl.EVERYONE
+        if ace.who.isdecimal():
+            return acl.sid(22, 1 + ace.is_group, int(ace.who))
+        name = ace.who.rpartition("@")[0] or ace.who
+        sid = acl.sid(5, 21, 0, 0, ace.is_group, zlib.crc32(name.encode()))
+        self._sids[sid], self._nfs4_names[text_of(sid)] = (
+            _by_name(name, is_user=not ace.is_group),
+            (not ace.is_group, name),
+        )
+        return sid
 
     def _on_pair(self, sid: bytes) -> bytes | None:
         """Return the SID that means the same on the pair, or None."""
@@ -172,17 +210,7 @@ class OldRights:
             users = (acl.sid(22, 2, one.gr_gid) for one in grp.getgrall() if one.gr_name == ALL_USERS_GROUPS[0])
             return audience.ALL_CLIENTS if sid in users else sid if text.startswith("S-1-22-") else None
         is_user, name = self._names.get(text, (False, ""))
-        bare = name.rpartition("\\")[2]
-        if not is_user and bare.lower() in ALL_USERS_GROUPS:
-            return audience.ALL_CLIENTS
-        for spelling in filter(None, (name, bare, bare.lower(), bare.lower().replace(" ", "-"))):
-            with suppress(KeyError):
-                return (
-                    acl.sid(22, 1, pwd.getpwnam(spelling).pw_uid)
-                    if is_user
-                    else acl.sid(22, 2, grp.getgrnam(spelling).gr_gid)
-                )
-        return None
+        return _by_name(name, is_user=is_user)
 
     def _number(self, kind: int, old: int) -> int:
         """An account that the pair lacks keeps its number, and `check-files` lists it. Not so if that number is somebody
@@ -212,13 +240,28 @@ class OldRights:
             if trustee := self._on_pair(ace.trustee):
                 aces.append(ace._replace(trustee=trustee))
                 continue
-            is_user, name = (self._names or {}).get(text_of(ace.trustee), (False, text_of(ace.trustee)))
+            text = text_of(ace.trustee)
+            is_user, name = (self._names or {}).get(text) or self._nfs4_names.get(text, (False, text))
             self.unknown_names.add(name)
             if ace.kind == acl.DENY and not is_user:
                 return None
         owner = (old.owner and self._on_pair(old.owner)) or acl.ROOT
         new = acl.Descriptor(old.control & ~0x0A30, owner, audience.ALL_CLIENTS, b"", tuple(aces))  # without the SACL
         return new if len(aces) == len(old.aces) or audience.windows_audience(new, audience.READ).allowed else None
+
+
+def _by_name(name: str, *, is_user: bool) -> bytes | None:
+    bare = name.rpartition("\\")[2]
+    if not is_user and bare.lower() in ALL_USERS_GROUPS:
+        return audience.ALL_CLIENTS
+    for spelling in filter(None, (name, bare, bare.lower(), bare.lower().replace(" ", "-"))):
+        with suppress(KeyError):
+            return (
+                acl.sid(22, 1, pwd.getpwnam(spelling).pw_uid)
+                if is_user
+                else acl.sid(22, 2, grp.getgrnam(spelling).gr_gid)
+            )
+    return None
 
 
 def _passable_only_for(windows: acl.Descriptor, unix: FileRights) -> FileRights:

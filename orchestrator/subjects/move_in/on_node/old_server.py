@@ -18,6 +18,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
+from orchestrator.subjects.move_in.on_node.nfs4_acl import WITH_NAMES, WITH_NUMBERS
 from orchestrator.subjects.shares.top_on_node import ACCESS_ACL, DEFAULT_ACL, WINDOWS_ACL
 
 OLD_SYSTEMS_OWN = (
@@ -26,7 +27,8 @@ OLD_SYSTEMS_OWN = (
     *(".zfs", ".recycle", "lost+found", ".orchestrate", ".ctdb", "$RECYCLE.BIN", "System Volume Information"),
 )
 SMB_ACL = "system.cifs_acl"
-UNREADABLE_ACLS = ("system.nfs4_acl", "system.nfs4_acl_xdr", "system.richacl", "system.ntfs_acl", "user.NTACL")
+NFS4_ACLS = (WITH_NAMES, WITH_NUMBERS)
+UNREADABLE_ACLS = ("system.richacl", "system.ntfs_acl", "user.NTACL")
 """Their files have rights that no mode shows."""
 LIST = (
     *("--dry-run", "--recursive", "--links", "--owner", "--group", "--numeric-ids", "-ii8"),
@@ -91,7 +93,7 @@ class OldServer:
     OSError."""
 
     has_unix_rights = True
-    acl_names: tuple[str, ...] = (ACCESS_ACL, DEFAULT_ACL, WINDOWS_ACL, *UNREADABLE_ACLS)
+    acl_names: tuple[str, ...] = (ACCESS_ACL, DEFAULT_ACL, WINDOWS_ACL, *NFS4_ACLS, *UNREADABLE_ACLS)
 
     def __init__(self, place: str, environment: dict[str, str], scratch: Path) -> None:
         """`scratch`: an empty folder."""

@@ -6,6 +6,7 @@ import ctypes
 import errno
 import os
 import struct
+from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -41,6 +42,12 @@ class KernelQuotas(NamedTuple):
                 return cls(device, kind, frozenset(options.split(",")))
         raise OSError(f"nothing is mounted on {mount}")
 
+    @classmethod
+    def of_folder(cls, folder: str) -> KernelQuotas:
+        """Those of the mount that has this folder."""
+        path = Path(folder).resolve()
+        return cls.of_mount(str(next(one for one in (path, *path.parents) if os.path.ismount(one))))
+
     @property
     def are_enforced(self) -> bool:
         """ext4 also takes the mount option while it lacks the feature `quota`."""
@@ -71,6 +78,14 @@ class KernelQuotas(NamedTuple):
     def set_use(self, uid: int, used: int) -> None:
         """Only GFS2 has to be told what was stored before it began to count."""
         self._call(SET, uid, DQBLK.pack(0, 0, used, HAS_USE))
+
+    def add_what_root_wrote(self, grown_bytes: Mapping[int, int]) -> None:
+        """GFS2 does not count the blocks that a process with CAP_SYS_RESOURCE takes (gfs2_quota_lock_check in
+        fs/gfs2/quota.h), but subtracts them when they are freed."""
+        if self.kind == "gfs2" and self.are_enforced:
+            self.publish()
+            for uid, size in grown_bytes.items():
+                self.set_use(uid, (self.read(uid).used + size) % (1 << 64))  # it may have fallen below 0 meanwhile
 
     def publish(self) -> None:
         """A node of a GFS2 keeps small changes to itself for a while. This adds them to the sums of all nodes."""
