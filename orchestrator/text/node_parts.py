@@ -30,6 +30,8 @@ NODE_PARTS: dict[str, tuple[NodePart, ...]] = {
     "fencing": (
         P("FENCE_PROGRAM", "/usr/local/sbin/orchestrate-fence", "the handler that DRBD and the lock manager call"),
         P("FENCE_SETTINGS", "/etc/orchestrate/fence", "its nodes, and the settings of their agents"),
+        P("DRBD_HELPER", "/usr/local/sbin/orchestrate-drbdadm", "runs drbdadm and the handler under the node's name, also after its host name has changed"),
+        P("DRBD_OPTIONS", "/etc/modprobe.d/00-orchestrate.conf", "makes DRBD call that program, unless you have set `usermode_helper` yourself"),
     ),
     "shares": (
         P("SHARES_CONF", "/etc/samba/orchestrate.conf", "the shares, which smb.conf includes"),

@@ -145,6 +145,7 @@ PARTS = (
     part("top folder", "chmod 777 /srv/files/sales"),
     part("quotas", "rm /srv/files/.orchestrate/quotas", only=(BOTH,)),
     part("fence program", "rm /usr/local/sbin/orchestrate-fence"),
+    part("DRBD's helper", "rm /usr/local/sbin/orchestrate-drbdadm"),
     part("shares' file", "rm /etc/samba/orchestrate.conf"),
     part("exports' file", "rm /etc/exports.d/orchestrate.exports"),
     part("guard of versions", remove_unit("orchestrate-versions")),

@@ -33,6 +33,7 @@ SCRIPT = "\n".join(
             "node/lease.sh",
             "layers/mount_point.sh",
             "subjects/disk/look.sh",
+            "subjects/fencing/drbd_helper.sh",
             "subjects/preparation/sudo_rule.sh",
             "subjects/installation/steps.sh",
             "subjects/witness/steps.sh",

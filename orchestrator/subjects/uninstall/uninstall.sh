@@ -1,11 +1,11 @@
 # Removes all that is ours from a node whose layers are down. Each function can be called again after an interruption.
-# Needs: layers/mount_point.sh node/lease.sh subjects/disk/look.sh subjects/installation/steps.sh subjects/witness/steps.sh
+# Needs: layers/mount_point.sh node/lease.sh subjects/disk/look.sh subjects/fencing/drbd_helper.sh subjects/installation/steps.sh subjects/witness/steps.sh
 
 remove_programs() { # UNIT...: also those that have no file
 	local one
 	! list_versions | grep -q . || { echo 'a version was taken meanwhile. Type: orchestrate up, then: orchestrate versions delete --all'; return 1; }
 	[ -d /run/systemd/system ] || return 0
-	remove_witness && remove_supervisor && remove_hand_over || return
+	withdraw_drbd_helper && remove_witness && remove_supervisor && remove_hand_over || return
 	for one; do
 		! systemctl -q is-active "$one" || systemctl stop "$one" || return
 		remove_unit "$one" || return

@@ -15,6 +15,7 @@ from orchestrator.run.job import JobSite
 from orchestrator.subjects.connections.part import CONNECTIONS
 from orchestrator.subjects.discovery.files import ANNOUNCER
 from orchestrator.subjects.exports.leftovers import LEFTOVER_EXPORTS
+from orchestrator.subjects.fencing.drbd_helper import DRBD_HELPER
 from orchestrator.subjects.flusher.install import FLUSHER
 from orchestrator.subjects.gfs2.cache_limit import CACHE_LIMIT
 from orchestrator.subjects.gfs2.write_cache import WRITE_THROUGH
@@ -38,6 +39,7 @@ PARTS = (
     ANNOUNCER,
     CONNECTIONS,
     CACHE_LIMIT,
+    DRBD_HELPER,
     HELD_UPDATES,
     LEFTOVER_EXPORTS,
     RECORD_OF_FILES,

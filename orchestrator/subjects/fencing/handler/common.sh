@@ -14,6 +14,8 @@ NEWLINE='
 # The same for each caller, so that a test finds the agents that DRBD's handler finds. The kernel's PATH lacks /usr/local.
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 [ -z "${ORCHESTRATE_IPMITOOL:-}" ] || exec ipmitool "$@" -E # see `run_agent`
+# This program and drbdadm know a node by its host name, which may have changed
+[ -n "${ORCHESTRATE_AS_NODE:-}" ] || [ ! -x "$DRBD_HELPER" ] || exec env ORCHESTRATE_AS_NODE=yes "$DRBD_HELPER" "$FENCE_PROGRAM" "$@"
 
 # Set by `read_clock`.
 now=0
