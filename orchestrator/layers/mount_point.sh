@@ -53,12 +53,12 @@ unseal() { { [ ! -d "$1" ] || below_mount "$1" -i; } && record_seal "$1" ''; } #
 below_mount() { # MOUNT +i|-i: in mounts of its own, where it can take away what covers the folder without anybody noticing
 	# shellcheck disable=SC2016 # another shell reads its variables
 	unshare -m --propagation private timeout -k 1 30 sh -c '
-		real=$(readlink -m "$1") && set -- "$real" "$2" || exit
-		while covering=$(grep -E "^[^ ]+ $(printf %s "$1" | sed "s/[.]/[.]/g")[ /]" /proc/self/mounts); do
-			covering=$(printf "%s\n" "$covering" | tail -n 1 | cut -d " " -f 2)
-			umount -n -c -i -l "$covering" || exit
-		done
-		chattr "$2" "$1" && find "$1" -xdev -mindepth 1 \( -type d -o -type f \) -exec chattr "$2" {} +' sh "$1" "$2"
+    real=$(readlink -m "$1") && set -- "$real" "$2" || exit
+    while covering=$(grep -E "^[^ ]+ $(printf %s "$1" | sed "s/[.]/[.]/g")[ /]" /proc/self/mounts); do
+      covering=$(printf "%s\n" "$covering" | tail -n 1 | cut -d " " -f 2)
+      umount -n -c -i -l "$covering" || exit
+    done
+    chattr "$2" "$1" && find "$1" -xdev -mindepth 1 \( -type d -o -type f \) -exec chattr "$2" {} +' sh "$1" "$2"
 }
 
 record_seal() { # MOUNT STATE: while it is mounted, a look cannot see the folder below

@@ -69,5 +69,6 @@ def strip_shell_comments(script: str) -> str:
 
 @cache
 def shorten_script(script: str) -> str:
-    """The same without empty lines, too. Not for a file that is installed, which would then differ from the node's."""
-    return re.sub(r"\n\n+", "\n", strip_shell_comments(script))
+    """The same without empty lines and tabs that indent, too. Not for a file that is installed, which would then
+    differ from the node's."""
+    return re.sub(r"\n[\n\t]+", "\n", strip_shell_comments(script))

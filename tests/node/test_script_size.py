@@ -11,9 +11,8 @@ from orchestrator.node import look, steps
 from orchestrator.text.read_shell_scripts import PACKAGE, shorten_script
 
 OF_A_SERVICE = (look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts)
-SCRIPTS = tuple(
-    dict.fromkeys((*OF_A_SERVICE, *PROFILES_BY_NAME["rhcs"].look_scripts, *PROFILES_BY_NAME["rhcs"].act_scripts))
-)
+OF_PROFILES = (script for one in PROFILES_BY_NAME.values() for script in (*one.look_scripts, *one.act_scripts))
+SCRIPTS = tuple(dict.fromkeys((*OF_A_SERVICE, *OF_PROFILES)))
 HANDLER = sorted((*PACKAGE.glob("subjects/fencing/handler/*.sh"), *PACKAGE.glob("subjects/witness/*.sh")))
 SCRIPTS += tuple(path.read_text() for path in HANDLER)
 MOST_BYTES = 122 * 1024
