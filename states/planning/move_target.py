@@ -32,6 +32,8 @@ def refuse_unfit_move_target(run: RunState, wanted: WantedResource, to: str) -> 
     """Refuse a move if the node `to` could not take over what moves with the resource, as far as that is known before
     anything is stopped."""
     what, works = f"move {wanted.name} to {to}", _is_service_up_on_other_node(run, wanted, to)
+    if works and run.facts.node(to).side(wanted.name).configured is False:
+        return Refused("promote-up-to-date", what, f"DRBD on {to} is down", Advice(f"to start {to} first", UP))
     if small := why_node_cannot_mount(run.facts, wanted, to):
         return Refused("same-sector-size", what, *small)
     for facts in facts_per_volume(run.facts, wanted.name):

@@ -26,6 +26,7 @@ from states.model.goal import (
     Step,
     Waiting,
     WantedResource,
+    wait_for_answers,
 )
 from states.model.profiles import PlacedLayer
 from states.model.state_enums import Direction, Role
@@ -89,8 +90,8 @@ def _stop_service_on_other_nodes(run: RunState, wanted: WantedResource, take_ove
                 return around or held
         if not running or any(leaves(one.name, node) for one in running):
             continue
-        if serves and not run.ledger.in_flight and (unfit := refuse_unfit_move_target(run, wanted, to)):
-            return unfit
+        if serves and (unfit := refuse_unfit_move_target(run, wanted, to)):
+            return wait_for_answers(wanted.name) if run.ledger.in_flight else unfit
         answer = stop_layers_on_node(run, own, node)
         if isinstance(answer, ReadySteps):
             forced = goal.unasked or outvoted or wanted.forced

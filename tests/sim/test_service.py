@@ -13,6 +13,7 @@ from fixtures.sim.layers.service.serving import ADDRESS, UNITS, WHERE
 from fixtures.sim.runs import Life
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.node.script_runner import NodeScriptRunner
+from states.model.state_enums import Direction
 from tests.sim.service_support import ONE, OTHER, STOPS, on, served
 
 STARTS = (f"mount {WHERE}", *(f"start {unit}" for unit in UNITS), "address add")
@@ -84,6 +85,20 @@ def test_a_move_killed_anywhere_is_finished_by_up(moment):
         assert len(scene.stack.answering) == 1
 
     served(moment, act)
+
+
+def test_a_move_to_a_stopped_standby_stops_nothing():
+    async def act(scene):
+        assert (
+            await scene.operator.go(scene.world.config.build_goal(Direction.DOWN, only=frozenset({OTHER})))
+        ).code == 0
+        since = len(scene.stack.log)
+        said = await scene.operator.go(goal_for_service_move(scene.world.config, "files", OTHER))
+        assert (said.code, f"DRBD on {OTHER} is down" in said.text) == (3, True), said
+        assert (on(scene, ONE, since), scene.stack.answering) == ([], [0])
+        assert (await scene.up()).code == 0
+
+    served(1, act)
 
 
 async def cannot_move(scene):

@@ -6,15 +6,19 @@ from collections.abc import Callable
 
 from attrs import evolve
 
+from orchestrator.config import Config
 from orchestrator.config.service_move_goal import goal_for_service_move
 from orchestrator.errors import OrchestrateError, RefusedError, failure
 from orchestrator.run.progress_listener import RunOutcome
 from orchestrator.subjects.up_down.clients_get_in import await_clients, refusal_to_finish, refusals_on
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.reach import reach_goal
-from states.model.facts import ClusterFacts
+from states.health.serving_summary import summarize_serving
+from states.model.facts import ClusterFacts, NodeFacts
+from states.model.goal import RefusalKind, Refused
+from states.model.remedy import STATUS, Advice
 from states.model.service_checks import layers_moving_with_service
-from states.model.state_enums import Layer
+from states.model.state_enums import Direction, Layer
 
 
 async def move_service(
@@ -47,7 +51,7 @@ async def _move_or_start_again(
 ) -> RunOutcome:
     config = typed.config
     try:
-        return await reach_goal(typed, goal_for_service_move(config, service, there))
+        return await _move(typed, service, there)
     except RefusedError as error:
         if not was_stopped():
             raise
@@ -67,8 +71,21 @@ async def _move_or_start_again(
         raise
 
 
+async def _move(typed: Invocation, service: str, there: str) -> RunOutcome:
+    config = typed.config
+    outcome = await reach_goal(typed, goal_for_service_move(config, service, there))
+    if not _runs_on(config, outcome.facts.node(there), service):
+        seen = summarize_serving(config.build_goal(Direction.UP), outcome.facts).summary.rstrip(".")
+        advice = Advice("to see why", STATUS)
+        raise RefusedError(Refused("step-failed", f"move {service} to {there}", seen, advice, RefusalKind.FAILED))
+    return outcome
+
+
 async def _node_running(typed: Invocation, service: str) -> str:
     """Return the node on which a fresh look shows all of the service Up; "" if there is none."""
-    config, nodes = typed.config, (await typed.look()).nodes
+    return next((node.name for node in (await typed.look()).nodes if _runs_on(typed.config, node, service)), "")
+
+
+def _runs_on(config: Config, node: NodeFacts, service: str) -> bool:
     layers = layers_moving_with_service(goal_for_service_move(config, service), config.service[service].resource)
-    return next((node.name for node in nodes if all(node.layer(one.name).state is Layer.UP for one in layers)), "")
+    return all(node.layer(one.name).state is Layer.UP for one in layers)
