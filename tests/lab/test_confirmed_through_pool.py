@@ -8,19 +8,17 @@ new place, which the pool at first has only in its memory.
 import os
 import subprocess
 import sys
-from contextlib import contextmanager
-from itertools import count
+from itertools import count, islice
 
 import pytest
 
 from fixtures.lab import disks
 from fixtures.lab.layout import CLIENT
-from orchestrator.subjects.flusher.files import FOLDER, UNIT
 from tests.lab import working_day_support as day
 from tests.lab.cluster import N1, N2
 from tests.lab.finished import copy_of
 from tests.lab.growing_office_support import typed, write_key
-from tests.lab.kinds import in_both_layouts, where_both_serve
+from tests.lab.kinds import in_both_layouts
 from tests.lab.office import until
 from tests.lab.pool_support import HOW_TO_MOUNT
 
@@ -44,6 +42,20 @@ else:
         list(threads.map(lambda at: file.fd.write(text, start + at * {PLACE_BYTES}), range({PLACES})))
 print("confirmed", flush=True)
 sys.stdin.read()
+"""
+BY_NFS = f"""
+import os, sys
+number, file = int(sys.argv[2]), os.open(sys.argv[1], os.O_WRONLY)
+for at in range({PLACES}):
+    os.pwrite(file, f"cut{{number}}x\\n".encode(), (number * {PLACES} + at) * {PLACE_BYTES})
+os.fsync(file)
+"""
+UNFLUSHED = f"""
+import mmap, os, sys
+number, file, page = int(sys.argv[2]), os.open(sys.argv[1], os.O_WRONLY | os.O_DIRECT), mmap.mmap(-1, 4096)
+page.write(f"cut{{number}}x\\n".encode())
+for at in range({PLACES}):
+    os.pwrite(file, page, (number * {PLACES} + at) * {PLACE_BYTES})
 """
 READ_COPY = """set -e
 devices=$(for copy in /copies/{node}-*; do losetup -f --show "$copy"; done | paste -sd ,)
@@ -97,24 +109,13 @@ def wait_for_flusher(pair):
     until(lambda: ",sync" not in "".join(pair.both("findmnt -no OPTIONS /srv/files").values()), "the flusher works")
 
 
-@contextmanager
-def without_the_last_flush(pair):
-    source = f"{FOLDER}/orchestrator/subjects/flusher/on_node/flushing.py"
-    for node in (N1, N2):
-        edit = f"grep -q 'if reports and' {source} && sed -i.whole 's/if reports and/if False and/' {source}"
-        pair.lab.run(node, f"{edit} && systemctl restart {UNIT}", check=True)
-    wait_for_flusher(pair)
-    yield
-    pair.both(f"mv {source}.whole {source} && systemctl restart {UNIT}")
-    wait_for_flusher(pair)
-
-
 def assert_nothing_is_lost(pair):
     day.take_version(pair)
     wait_for_flusher(pair)
     assert not [node for number in range(CUTS) for node in nodes_that_lose(pair, CHANGES[number % len(CHANGES)])]
-    word = f"restored{next(NUMBERS)}"
-    typed(pair, f"orchestrate versions restore files/spare59 --to files/{word} --yes")
+    word = f"spare{next(NUMBERS)}"
+    pair.sh(pair.serving(), f"rm /srv/files/files/{word}; sync")
+    typed(pair, f"orchestrate versions restore files/{word} --yes")
     copy_disks(pair)
     assert not nodes_without(pair, word)
 
@@ -123,55 +124,33 @@ def test_each_pool_has_each_confirmed_change(pair):
     assert_nothing_is_lost(pair)
 
 
-@where_both_serve
-def test_without_the_last_flush_a_pool_loses_a_write(pair):
-    with without_the_last_flush(pair):
-        assert any(nodes_that_lose(pair, "overwrite") for _ in range(6))
+def test_a_write_that_nobody_flushes_is_lost(pair):
+    """The control. It goes straight to the disks, to a chunk that a version shares."""
 
+    def is_lost(number):
+        pair.lab.run(pair.serving(), f"python3 - /srv/files/files/file {number}", stdin=UNFLUSHED, check=True)
+        copy_disks(pair)
+        print(f"unflushed: lost on {(lost := nodes_without(pair, f'cut{number}x'))}", flush=True)
+        return lost
 
-BY_NFS = """
-import os, sys
-from concurrent.futures import ThreadPoolExecutor
-number, file = int(sys.argv[2]), os.open(sys.argv[1], os.O_WRONLY)
-for at in range({places}):
-    os.pwrite(file, f"cut{{number}}x\\n".encode(), (number * {places} + at) * {size})
-os.fsync(file)
-print("confirmed")
-"""
-
-
-def nodes_that_lose_by_nfs(pair, name):
-    number = next(NUMBERS)
-    script = BY_NFS.format(places=PLACES, size=PLACE_BYTES)
-    pair.lab.run(CLIENT, f"python3 - /nfs/{name} {number}", stdin=script, check=True)
-    copy_disks(pair)
-    print(f"NFS {name}: lost on {(lost := nodes_without(pair, f'cut{number}x', f'../work/{name}'))}", flush=True)
-    return lost
-
-
-def test_nfs(pair):
-    pair.apply('\n[export.work]\nwrite = ["10.99.0.0/24"]\n')
-    pair.sh(
-        pair.serving(),
-        "cd /srv/files/work; touch plain j; chattr +j j; chmod 666 *; for f in plain j; do dd if=/dev/urandom of=$f bs=1M count=24 conv=notrunc,fsync; done",
-    )
-    pair.lab.run(
-        CLIENT,
-        "mount --mkdir -t nfs -o vers=4.2 10.99.0.50:/srv/files/work /nfs; touch /nfs/x",
-        check=True,
-        timeout=300,
-    )
     day.take_version(pair)
-    for name in ("plain", "j") * 3 if pair.both_serve else ("plain",) * 3:
-        nodes_that_lose_by_nfs(pair, name)
+    assert any(is_lost(next(NUMBERS)) for _ in range(6))
+
+
+def test_each_pool_has_what_nfs_has_confirmed(pair):
+    pair.apply('\n[export.work]\nwrite = ["10.99.0.0/24"]\n')
+    pair.lab.run(CLIENT, "mount --mkdir -t nfs -o vers=4.2 10.99.0.50:/srv/files/work /nfs", check=True, timeout=300)
+    pair.lab.run(CLIENT, f"dd if=/dev/urandom of=/nfs/file bs=1M count={FILE_MIB} conv=fsync", check=True, timeout=300)
+    day.take_version(pair)
+    for number in islice(NUMBERS, 3):
+        pair.lab.run(CLIENT, f"python3 - /nfs/file {number}", stdin=BY_NFS, check=True)
+        copy_disks(pair)
+        assert not nodes_without(pair, f"cut{number}x", "../work/file")
+    pair.lab.run(CLIENT, "umount /nfs", check=True)
 
 
 def test_each_cache_has_each_confirmed_change(pair):
     write_key(pair, "cache", '"/dev/ubdd"')
     typed(pair, "orchestrate up")
+    assert all("writecache" in said for said in pair.both("dmsetup table --target writecache").values())
     assert_nothing_is_lost(pair)
-
-
-def test_without_the_last_flush_a_cache_loses_a_change(pair):
-    with without_the_last_flush(pair):
-        assert any(nodes_that_lose(pair, change) for change in ("rename", "append") * 3)

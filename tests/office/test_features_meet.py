@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import pytest
 
@@ -71,7 +72,7 @@ def test_a_restore_leaves_closed_what_was_closed_since_unless_the_owner_asks(off
     assert can(office, "anna", "del r/letter; put /etc/passwd r/note")
     restore(office, "r", "--at", at)
     assert [reads(office, "bob", f"r/{one}") for one in ("letter", "hr/pay", "note")] == [True, False, False]
-    assert office.on_node(f"cmp /etc/hosts {office.folder}/r/note") == ""
+    assert office.on_node(f"cat {office.folder}/r/note") == Path("/etc/hosts").read_text()
     restore(office, "r", "--at", at, "--to", f"{office.share}/copy")
     assert [reads(office, "bob", f"copy/{one}") for one in ("letter", "hr/pay", "note")] == [True, False, False]
     restore(office, "r", "--at", at, "--old-rights")

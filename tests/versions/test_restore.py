@@ -97,7 +97,7 @@ def office(tmp_path, monkeypatch):
     monkeypatch.setattr(on_node, "PoolWatch", Mock())
     monkeypatch.setattr(on_node, "FileHolders", lambda _: Mock(holder_of=lambda path: found.held.get(path, "")))
     use_records_in(tmp_path, monkeypatch)
-    monkeypatch.setattr(on_node, "run", Mock())  # `sync`
+    monkeypatch.setattr(on_node, "finish_writing", Mock())
     for name in ("resource", "sys"):  # the limits of this process
         monkeypatch.setattr(restoring, name, Mock(getrlimit=lambda _: (0, 0)))
     monkeypatch.setattr(cli, "read_config", lambda _: config)
