@@ -89,6 +89,7 @@ def advice_to_json(advice: Advice | None, path: Path | None) -> dict[str, object
         "argv": advice_argv_for_scripts(advice, path) or None,
         "reason": advice.reason or None,
         "cost": advice.cost or None,
+        **({"otherwise": advice_to_json(advice.otherwise, path)} if advice.otherwise else {}),
     }
 
 

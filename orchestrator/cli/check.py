@@ -21,10 +21,11 @@ from orchestrator.config.folder import is_folder
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.all_probes import ask_probes
-from orchestrator.probes.health import cluster_health
+from orchestrator.probes.health import cluster_health, verdict_of
 from orchestrator.probes.probe import Question
-from orchestrator.render import print_findings, print_supervisor_and_next_step
+from orchestrator.render import print_findings
 from orchestrator.render.overview import ClusterRow
+from orchestrator.render.status import print_end_of_check
 from orchestrator.run.fencing import ALL_OFF_EXIT_CODE, PowerStatus, query_power_status, wrong_agent_advice
 from orchestrator.subjects.service.run_health_checks import add_health_check_results
 from orchestrator.text.config_syntax_helpers import FENCE_PATH
@@ -116,7 +117,7 @@ def check(obj: dict[str, Path | None], test_fencing: bool, offline: bool, as_jso
         click.echo(json.dumps([finding_to_json(one, config.path) for one in found], indent=2))
     else:
         print_findings(found, sys.stdout)
-        print_supervisor_and_next_step(config, facts, sys.stdout, found)
+        print_end_of_check(config, facts, verdict_of(config, facts, found), sys.stdout)
     return exit_code_for_findings(found)
 
 

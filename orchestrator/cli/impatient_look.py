@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
 import anyio
-from attrs import define, field
+from attrs import define, evolve, field
 from rich.text import Text
 
 from orchestrator.cli.common import connect_to_nodes, wall_clock
@@ -17,6 +17,7 @@ from orchestrator.node.script_runner import NodeReply, NodeScriptRunner
 from orchestrator.node_call import run_program
 from orchestrator.probes.all_probes import collect_answers
 from orchestrator.probes.probe import Question
+from orchestrator.run.fencing import ALL_OFF_EXIT_CODE, query_power_status
 from orchestrator.subjects.service.run_health_checks import add_health_check_results
 from orchestrator.transport import Transport
 from states.health.assessment import Assessment
@@ -64,6 +65,7 @@ KNOWN_OFF_SECONDS = 3.0
 node needs longer, so the end of this time does not show that it is off."""
 PROBES_SHARE = 0.5
 """Of the limit for a look. The probes get so long, or all that the look has left of its limit."""
+POWER_SWITCH_SECONDS = 5.0
 SKEW_SECONDS = 0.1
 """Healthy nodes answer within this time of each other, so nothing is shown before."""
 SILENCE_SECONDS = 1.0
@@ -81,6 +83,7 @@ class ImpatientLook:
     unanswered: tuple[str, ...] = field(default=(), init=False)
     activities: tuple[str, ...] = field(default=(), init=False)
     answers: dict[str, NodeFacts] = field(factory=dict, init=False)
+    _unpowered: tuple[str, ...] = field(default=(), init=False)
     _began: float = field(factory=anyio.current_time, init=False)
     _answered: anyio.Event = field(factory=anyio.Event, init=False)
 
@@ -90,8 +93,18 @@ class ImpatientLook:
             facts = await look_at_all_nodes(_ImpatientRunner(self, remote.transport))
             async with anyio.create_task_group() as group:
                 group.start_soon(self._ask_probes, remote, facts)
+                group.start_soon(self._ask_power_switch, remote, facts)
                 facts = await add_health_check_results(remote, facts)
-        return facts_with_probed_outages(facts, self.probed)
+        return evolve(facts_with_probed_outages(facts, self.probed), unpowered=self._unpowered)
+
+    async def _ask_power_switch(self, remote: NodeScriptRunner, facts: ClusterFacts) -> None:
+        """A switch that is being used for a fence is left alone, because many take only one session."""
+        askers = [one for one in map(facts.node, self.config.storage_nodes) if one.reachable and not one.fencing]
+        for name in self.config.nodes_with_fence_agent - facts.nodes_fenced if askers else ():
+            if not facts.node(name).reachable and not facts.sign_of_life(name) and not facts.is_only_slow(name):
+                with anyio.move_on_after(min(POWER_SWITCH_SECONDS, PROBES_SHARE * self.limit)):
+                    if (await query_power_status(remote, askers[0].name, name)).code == ALL_OFF_EXIT_CODE:
+                        self._unpowered += (name,)
 
     async def _ask_probes(self, remote: NodeScriptRunner, facts: ClusterFacts) -> None:
         seconds = max(PROBES_SHARE * self.limit, self._began + self.limit - anyio.current_time())

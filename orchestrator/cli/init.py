@@ -91,8 +91,6 @@ def init(
     `on_nodes`, it fetches the file that is in force.
 
     For blank servers it asks a few questions, and describes a file server. The options answer these questions."""
-    from orchestrator.render import print_cluster_state
-
     path = obj["config"] or Path("cluster.toml")
     _require_new_file(path, nodes)
     if backup and sheet is None:
@@ -144,11 +142,18 @@ def init(
         }
         click.echo(json.dumps(document, indent=2))
         return 0
-    print_cluster_state(config, facts, sys.stdout)
-    if server.sections:
+    _report_adopted_pair(config, facts, path, has_comments=bool(server.sections))
+    return 0
+
+
+def _report_adopted_pair(config: Config, facts: ClusterFacts, path: Path, *, has_comments: bool) -> None:
+    from orchestrator.probes.health import verdict_of
+    from orchestrator.render.status import print_all_that_was_seen
+
+    print_all_that_was_seen(config, facts, evolve(verdict_of(config, facts), advice=None), sys.stdout)
+    if has_comments:
         click.echo("The file server stands in the file as comments. To use them: orchestrate explain adopting")
     click.echo(add_current_config_flag(f"Written: {path}. Nothing was changed on the nodes. Next: orchestrate plan"))
-    return 0
 
 
 def _require_new_file(path: Path, nodes: tuple[str, ...]) -> None:

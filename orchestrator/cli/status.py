@@ -18,7 +18,7 @@ from orchestrator.cli.common import load_named_config, own_transport
 from orchestrator.config import Config
 from orchestrator.config.folder import is_folder
 from orchestrator.errors import ConfigError
-from orchestrator.node.verdict import StatusTexts, Verdict, own_utc_offset, read_verdict
+from orchestrator.node.verdict import PublishedVerdict, StatusTexts, own_utc_offset, read_verdict
 from orchestrator.text.sanitize import sanitize_text
 from orchestrator.text.wrap_text import wrap_to_width
 
@@ -99,8 +99,8 @@ def status(
     return look_and_print(obj, nodes, as_json=as_json, why=why, layers=layers)
 
 
-def _ask_supervisors(obj: dict[str, Path | None], seconds: float) -> Verdict | None:
-    async def ask(config: Config) -> Verdict | None:
+def _ask_supervisors(obj: dict[str, Path | None], seconds: float) -> PublishedVerdict | None:
+    async def ask(config: Config) -> PublishedVerdict | None:
         async with own_transport(config) as transport:
             with anyio.move_on_after(seconds):
                 return await read_verdict(config, transport)
@@ -118,7 +118,7 @@ def _plugin_line(texts: StatusTexts, age: float, began: float) -> str:
     return f"{text} (seen {age:.0f} s ago) | {data} age={age:.0f}s;;;0 time={time.monotonic() - began:.3f}s;;;0"
 
 
-def _lines(texts: StatusTexts, verdict: Verdict) -> str:
+def _lines(texts: StatusTexts, verdict: PublishedVerdict) -> str:
     zone = timezone(timedelta(seconds=verdict.utc_offset))
     times = f" Its times are in {zone}." * (verdict.utc_offset != own_utc_offset())
     age = f"The supervisors saw this {verdict.age:.0f} s ago.{times} To look again: orchestrate status --why"

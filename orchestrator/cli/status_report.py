@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import anyio
 import click
@@ -29,13 +28,16 @@ from orchestrator.cli.status_plugin import cluster_plugin_text
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
 from orchestrator.config.folder import is_folder
-from orchestrator.drbd.forecasts import build_forecaster, forecasts_to_json
+from orchestrator.drbd.forecasts import forecasts_to_json
 from orchestrator.node.job_record import job_to_json
 from orchestrator.node.records import drill_to_json
 from orchestrator.node.verdict import StatusTexts
 from orchestrator.probes.all_probes import gaps_among
-from orchestrator.probes.health import cluster_health, status_exit_code
+from orchestrator.probes.health import cluster_health, status_exit_code, verdict_of
+from orchestrator.render import Line, problem_lines
 from orchestrator.render.addresses import addresses_to_json
+from orchestrator.render.next_step import next_step_lines
+from orchestrator.render.status import print_all_that_was_seen, print_lines, screen_lines
 from orchestrator.subjects.verify.records import VerifyResultReader
 from states.diagnosis import Cause
 from states.health.assessment import Assessment
@@ -43,7 +45,7 @@ from states.health.cluster_findings import find_differences
 from states.health.last_tests import last_drill, last_successes
 from states.health.resync_summary import RunningResync, running_resyncs
 from states.health.room import file_system_rooms
-from states.health.self_repair import self_repair_seen
+from states.health.verdict import Verdict
 from states.health.worst_node_pair import diagnose_worst_node_pair, pairs_worst_first
 from states.machines.resource import worst_pair
 from states.model.facts import ClusterFacts, NodeFacts
@@ -54,17 +56,12 @@ from states.model.remedy import STATUS, Advice, orchestrate_command
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, Layer
 from states.model.verify_record import VerifyResult, last_verifies
-from states.planning.next_step_advice import next_step
 from states.rules.jobs import unfinished_jobs
 from states.rules.other_cluster_managers import find_resource_manager
 from states.subjects.preparation.plan import UNPREPARED
-from states.subjects.symptoms.problems import next_step_with_symptoms
 from states.watch.cluster_health import HealthLevel
 from states.watch.leadership import supervisor_status_of_nodes
 from states.watch.state_colours import shown_state
-
-if TYPE_CHECKING:
-    from rich.console import Console
 
 
 def look_and_print(
@@ -88,13 +85,47 @@ def describe_healthy_pair(
     config: Config, facts: ClusterFacts, verified: Mapping[str, VerifyResult], activities: tuple[str, ...]
 ) -> StatusTexts | None:
     """Return what `status` and its plugin would print, for a supervisor's verdict. None if anything is wrong."""
-    from orchestrator.render import LineRecorder
-
-    row, out = row_from_facts(config, facts), LineRecorder()
-    if row.health.level is not HealthLevel.OK or row.health.alarms or _next_step_advice(config, facts, (), ()):
+    row, verdict = row_from_facts(config, facts), verdict_of(config, facts)
+    if row.health.level is not HealthLevel.OK or row.health.alarms or verdict.advice:
         return None
-    print_status(config, facts, verified, activities=activities, to=out)
-    return StatusTexts(tuple(out.lines), cluster_plugin_text(row, facts)) if out.has_only_lines else None
+    lines = status_screen(config, facts, verdict, verified, activities)
+    return StatusTexts(tuple((one.text, one.style) for one in lines), cluster_plugin_text(row, facts))
+
+
+def _record_lines(config: Config, facts: ClusterFacts, verified: Mapping[str, VerifyResult]) -> Iterator[Line]:
+    """Yield when the routine work has last succeeded. A verify that has found a difference is in yellow."""
+    for found in (verified[name] for name in config.resource if name in verified):
+        if is_verify_result_current(found, config, facts):
+            yield Line(format_last_verify(found), "yellow" * bool(found.blocks))
+    if successes := last_successes(facts):
+        times = {job.replace("-", " "): datetime.fromtimestamp(at).astimezone() for job, at in successes.items()}
+        yield Line(" ".join(f"Last {job}: {at:%Y-%m-%d %H:%M}." for job, at in times.items()))
+    if config.backup.repository and "backup" not in successes and any(node.records for node in facts.nodes):
+        yield Line("The nodes have no record of a backup yet.")
+
+
+def _gap_lines(verdict: Verdict) -> Iterator[Line]:
+    return (line for one in gaps_among(verdict.problems) for line in problem_lines(one))
+
+
+def status_screen(
+    config: Config,
+    facts: ClusterFacts,
+    verdict: Verdict,
+    verified: Mapping[str, VerifyResult],
+    activities: Sequence[str] = (),
+) -> list[Line]:
+    """The lines of a plain `status`. `activities`: those that the probes have seen."""
+    unprepared = {one.about for one in verdict.problems if one.kind is UNPREPARED}
+    if unprepared == set(config.node_names) and not any(
+        side.configured for node in facts.nodes for _, side in node.sides
+    ):
+        problems = (line for one in verdict.problems if one.kind is UNPREPARED for line in problem_lines(one))
+        last = next_step_lines(verdict.advice) if verdict.advice else []
+        return [Line("No files are served."), *problems, *(Line(one, "bold") for one in last)]
+    records = list(_record_lines(config, facts, verified))
+    news = [*(one for one in records if one.style), *(Line(f"{one}.") for one in activities), *_gap_lines(verdict)]
+    return screen_lines(config, facts, verdict, standing=[one for one in records if not one.style], news=news)
 
 
 def print_status(
@@ -107,43 +138,14 @@ def print_status(
     why: bool = False,
     layers: bool = False,
     activities: tuple[str, ...] = (),
-    to: Console | None = None,
 ) -> None:
-    """Print the status as text. `activities`: those that the probes have seen. `to`: in place of stdout. The other arguments are those of
-    `status_to_json`."""
-    from orchestrator.render import (
-        make_console,
-        print_cluster_state,
-        print_findings,
-        print_next_step,
-        print_problems_of_status,
-        print_wrapped,
-    )
-
-    out = make_console(to or sys.stdout)
-    advice = _next_step_advice(config, facts, typed, probed)
-    unprepared = {one.about for one in probed if one.kind is UNPREPARED}
-    has_drbd = any(side.configured for node in facts.nodes for _, side in node.sides)
-    alarms: tuple[Problem, ...] = ()
-    if unprepared == set(config.node_names) and not (has_drbd or why or layers):
-        print_wrapped(out, "No files are served.")
+    """Print the status as text. The other arguments are those of `status_to_json` and `status_screen`."""
+    verdict = _verdict_for_command(config, facts, typed, probed)
+    if why or layers:
+        more = (*_record_lines(config, facts, verified), *(Line(f"{one}.") for one in activities), *_gap_lines(verdict))
+        print_all_that_was_seen(config, facts, verdict, sys.stdout, why=why, more=more)
     else:
-        alarms, brief = cluster_health(config, facts).alarms, not (why or layers or config.cluster.uses_cman)
-        print_cluster_state(config, facts, out, why=why, brief=brief, listed=alarms)
-    for name in config.resource:
-        if name in verified and is_verify_result_current(verified[name], config, facts):
-            print_wrapped(out, format_last_verify(verified[name]))
-    if successes := last_successes(facts):
-        times = {job.replace("-", " "): datetime.fromtimestamp(at).astimezone() for job, at in successes.items()}
-        print_wrapped(out, " ".join(f"Last {job}: {at:%Y-%m-%d %H:%M}." for job, at in times.items()))
-    if config.backup.repository and "backup" not in successes and any(node.records for node in facts.nodes):
-        print_wrapped(out, "The nodes have no record of a backup yet.")
-    for activity in activities:
-        print_wrapped(out, f"{activity}.")
-    print_problems_of_status(alarms, probed, out)
-    if gaps := gaps_among(probed):
-        print_findings(gaps, out)
-    print_next_step(advice, out)
+        print_lines(status_screen(config, facts, verdict, verified, activities), sys.stdout)
 
 
 async def _discover_config_from_nodes(nodes: tuple[str, ...]) -> Config:
@@ -192,13 +194,15 @@ def _status_of_folder(folder: Path, as_json: bool, why: bool) -> int:
     return show_overview(Overview.read(folder), make_row, "status", as_json)
 
 
-def _next_step_advice(
+def _verdict_for_command(
     config: Config, facts: ClusterFacts, nodes: tuple[str, ...], probed: tuple[Problem, ...]
-) -> Advice | None:
-    """Return the advice on what to type next. `nodes`: the nodes that were typed in place of a cluster.toml. Most
-    commands need that file."""
-    advice = next_step_with_symptoms(next_step(config.build_goal(Direction.UP), facts), probed)
-    advice = self_repair_seen(build_forecaster(config, facts)).next_step(advice)
+) -> Verdict:
+    verdict = verdict_of(config, facts, probed)
+    return evolve(verdict, advice=_advice_without_file(config, verdict.advice, nodes))
+
+
+def _advice_without_file(config: Config, advice: Advice | None, nodes: tuple[str, ...]) -> Advice | None:
+    """`nodes`: the nodes that were typed in place of a cluster.toml. Most commands need that file."""
     if advice is None or not nodes:
         return advice
     if advice.command[:2] == STATUS:
@@ -351,7 +355,7 @@ def status_to_json(
     ready = {**forecasts_to_json(config, facts), "drill": drill_to_json(last_drill(facts))}
     told = {"answer": answer.answer.value, "nodes": list(answer.nodes), "summary": answer.summary}
     watching = supervisor_status_of_nodes(facts, config_digest(config))
-    advice = advice_to_json(_next_step_advice(config, facts, typed, probed), None if typed else config.path)
+    verdict = _verdict_for_command(config, facts, typed, probed)
     return {
         "cluster": config.cluster.name,
         "served": told,
@@ -374,5 +378,12 @@ def status_to_json(
         **({"jobs": jobs} if (jobs := list(map(job_to_json, unfinished_jobs(facts)))) else {}),
         **({"last_success": successes} if (successes := last_successes(facts)) else {}),
         **({"symptoms": [finding_to_json(one, config.path) for one in probed]} if probed else {}),
-        "advice": advice,
+        "verdict": {
+            "cause": verdict.cause and finding_to_json(verdict.cause, config.path),
+            "repairs_itself": verdict.repairs_itself,
+            "text": "\n".join(
+                add_current_config_flag(one.text) for one in status_screen(config, facts, verdict, verified)
+            ),
+        },
+        "advice": advice_to_json(verdict.advice, None if typed else config.path),
     }

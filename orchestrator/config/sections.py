@@ -495,6 +495,7 @@ class Config:
             configured_services=service_records_from_config(self),
             on_nodes=self.supervise.on_nodes,
             hand_over=self.hands_over,
+            mount_points=tuple(self.mounts.values()),
         )
 
     @property

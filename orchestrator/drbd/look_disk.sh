@@ -206,6 +206,11 @@ look_users() { # MINOR: what stands on the DRBD device, and its mounts: it canno
 		printf 'user %s\n' "${user##*/}${called:+ ($called)}"
 	done
 	mounted_on "drbd$1" user
+	for user in /sys/block/loop*/loop/backing_file; do # a loop device is no holder
+		[ -r "$user" ] && read -r called <"$user" && [ "$called" = "/dev/drbd$1" ] || continue
+		user=${user#/sys/block/}
+		mounted_on "${user%%/*}" user
+	done
 }
 
 mounted_on() { # NAME user|holder: mounts of this device, and of what stands on it

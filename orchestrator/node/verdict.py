@@ -46,7 +46,7 @@ class StatusTexts:
 
 
 @frozen
-class Verdict:
+class PublishedVerdict:
     """`about`: the release and the digest of cluster.toml. `essence`: a digest of what both supervisors must have seen.
     `looked`: the node's uptime at the oldest look, in seconds. `texts`: only the leader has them. `utc_offset`: of the times
     in them, in seconds. `age`: in seconds, when it was read."""
@@ -73,24 +73,25 @@ def own_utc_offset() -> int:
     return time.localtime().tm_gmtoff
 
 
-def parse_verdict(said: str) -> Verdict | None:
+def parse_verdict(said: str) -> PublishedVerdict | None:
     """Parse what `show_verdict` prints; None if that is nothing, or of another release."""
     uptime, _, text = said.strip().partition(" ")
     try:
         found = json.loads(text)
         texts = found.pop("texts")
         lines = texts and StatusTexts(tuple((str(line), str(style)) for line, style in texts["lines"]), texts["plugin"])
-        verdict = Verdict(**found, texts=lines)
+        verdict = PublishedVerdict(**found, texts=lines)
         return evolve(verdict, age=float(uptime) - verdict.looked)
     except (ValueError, TypeError, KeyError, AttributeError):
         return None
 
 
-async def read_verdict(config: Config, transport: Transport) -> Verdict | None:
+async def read_verdict(config: Config, transport: Transport) -> PublishedVerdict | None:
     """Return the leader's verdict, if each node has a fresh one, and they agree. Its age is that of the older one."""
     if not config.supervise.on_nodes or config.node_names != config.storage_nodes:
         return None
-    script, found = f"{read_scripts('node/verdict.sh')}\nshow_verdict {shlex.join(SIGNS_OF_CHANGE)}", list[Verdict]()
+    script = f"{read_scripts('node/verdict.sh')}\nshow_verdict {shlex.join(SIGNS_OF_CHANGE)}"
+    found = list[PublishedVerdict]()
 
     async def ask(node: str) -> None:
         outcome = await transport.run(builtin_command(node, script, (), CommandEffect.READ, FIRST_ANSWER_SECONDS))

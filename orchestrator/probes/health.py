@@ -6,9 +6,10 @@ from collections.abc import Iterable
 
 from orchestrator.config import Config
 from orchestrator.config.digest import config_digest
-from orchestrator.drbd.forecasts import repair_policies
+from orchestrator.drbd.forecasts import build_forecaster, repair_policies
 from orchestrator.probes.all_probes import alarms_among, collect_answers
 from orchestrator.probes.probe import Question
+from states.health.verdict import Verdict, reach_verdict
 from states.model.facts import ClusterFacts
 from states.model.goal import RefusalKind, RunLedger
 from states.model.problem import Problem, Severity
@@ -26,6 +27,11 @@ def cluster_health(
     policies, goal = repair_policies(config), config.build_goal(Direction.UP)
     alarms = alarms_among(probed, config, facts)
     return judge_health(policies, goal, facts, ledger or RunLedger(), alarms, config_digest(config))
+
+
+def verdict_of(config: Config, facts: ClusterFacts, probed: Iterable[Problem] = ()) -> Verdict:
+    """The verdict on a look. `probed`: what `ask_probes` has found."""
+    return reach_verdict(build_forecaster(config, facts), cluster_health(config, facts).alarms, probed)
 
 
 def status_exit_code(facts: ClusterFacts, problems: Iterable[Problem]) -> int:

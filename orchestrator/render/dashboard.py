@@ -14,7 +14,8 @@ from rich.table import Table
 from rich.text import Text
 
 from orchestrator.advice_output import add_current_config_flag
-from orchestrator.render import INDENT, SEVERITY_STYLES, colour_of_state, unhealthy_volume_lines
+from orchestrator.render import INDENT, SEVERITY_STYLES, colour_of_state
+from orchestrator.render.status_lines import unhealthy_volume_lines
 from orchestrator.text.wrap_text import one_sentence_per_line
 from states.diagnosis import Cause, diagnose
 from states.machines.resource import worst_pair
@@ -22,7 +23,7 @@ from states.machines.resource_pair import crash_overcount_note
 from states.model.facts import NodeFacts
 from states.model.goal import RunLedger
 from states.model.layer_names import machine_label, plain_label
-from states.model.problem import worst_first
+from states.model.problem import causes_first
 from states.model.resync_estimate import format_time_left
 from states.model.size_format import format_size
 from states.model.state_enums import Layer
@@ -177,7 +178,7 @@ def _layer_states_line(snapshot: ClusterSnapshot, node: NodeFacts) -> Text:
 
 def _alarm_and_diagnosis_lines(snapshot: ClusterSnapshot) -> Iterator[Text]:
     """Yield the lines for the alarms, the worst first, and for what is wrong with each resource that has no alarm."""
-    for alarm in worst_first(snapshot.alarms):
+    for alarm in causes_first(snapshot.alarms):
         evidence = f": {alarm.evidence}" if alarm.evidence else ""
         yield Text(f"{alarm.severity.value}: {alarm.what}{evidence}", SEVERITY_STYLES[alarm.severity])
         if alarm.remedy:

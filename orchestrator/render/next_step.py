@@ -13,20 +13,20 @@ INDENT = " " * 4
 
 def next_step_lines(advice: Advice) -> list[str]:
     """The lines for people. Advice in plain words is one line."""
-    if advice.first is None and not advice.command:
+    if advice.otherwise is not None:
+        return [*_lines(advice, "safe choice", "type next"), *_lines(advice.otherwise, "risky choice", "type instead")]
+    if not advice.is_actionable:
         return [f"type next: {one_sentence_per_line(advice.reason, INDENT)}"]
-    said = [
-        part for part in (advice.first.words if advice.first is not None else "", advice.reason, advice.cost) if part
-    ]
-    lines = (
-        [
-            f"next step: {one_sentence_per_line(said[0], INDENT)}",
-            *(f"{INDENT}{one_sentence_per_line(part, INDENT)}" for part in said[1:]),
-        ]
-        if said
-        else []
-    )
+    return _lines(advice, "next step", "type next")
+
+
+def _lines(advice: Advice, label: str, verb: str) -> list[str]:
+    cost = f"The price: {advice.cost[0].lower()}{advice.cost[1:]}" if advice.cost.startswith("If ") else advice.cost
+    first = advice.first.words if advice.first is not None else ""
+    reason = f"then, {advice.reason}" if first and advice.reason.startswith(("to ", "if ")) else advice.reason
+    said = list(filter(None, (first, reason, cost)))
+    lines = [f"{INDENT if at else f'{label}: '}{one_sentence_per_line(part, INDENT)}" for at, part in enumerate(said)]
     if advice.command:
         where = f", on {advice.machine}" if advice.machine else ""
-        lines.append(f"{INDENT if said else ''}type next{where}: {shlex.join(advice.command)}")
+        lines.append(f"{INDENT if said else ''}{verb}{where}: {shlex.join(advice.command)}")
     return lines

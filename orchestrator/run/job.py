@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, TypeVar
 import anyio
 from attrs import define, evolve, field, frozen
 
-from orchestrator.errors import OrchestrateError, StepFailedError
+from orchestrator.errors import LeaseHeldError, OrchestrateError, StepFailedError
 from orchestrator.node.lease import new_run_id, own_user_and_host
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.node_call import ask_each
@@ -99,8 +99,12 @@ class RunningJob:
         require_no_job(self.facts, job.holder, job)
         self._executor = self.site.begin_run(job.kind.value)
         self._number = last_job_number(self.facts, job.record_name) + 1
-        with suppress(StepFailedError):  # the first node decides between two commands. The others get the first stage
-            await write_job_record(transport, self._nodes[:1], job, self._number)
+        try:  # the first node decides between two commands. The others get the first stage
+            with suppress(StepFailedError):
+                await write_job_record(transport, self._nodes[:1], job, self._number)
+        except LeaseHeldError:  # to name the job that was faster
+            require_no_job(await with_fresh_jobs(transport, self.facts), job.holder, job)
+            raise
 
     async def record(self, **changes: Any) -> None:
         """Change the record on the nodes. Raises LeaseHeldError if another command has taken it, and StepFailedError."""

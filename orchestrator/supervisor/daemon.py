@@ -508,6 +508,9 @@ class SupervisorDaemon:
         )
         wanted = (first.supervise.listen, first.supervise.page, first.path) if first is not None else None
         if wanted != self._listens:
+            if first is not None and (differing := files_with_other_passwords(list(self._configs.values()))):
+                seen = f"{' and '.join(differing)} have different passwords for the one page"
+                self.log.warning("page_closed", seen=seen, remedy="name the same `token_file` in each")
             if self._pages is not None:
                 self._pages.cancel()
             self._listens, self._pages = wanted, anyio.CancelScope()
@@ -529,15 +532,28 @@ class SupervisorDaemon:
 def config_of_page(configs: Sequence[Config], unread: Sequence[Path] = ()) -> Config | None:
     """Return the configuration by which the one page of all clusters is served; None if none has an address. A file
     with a password comes first, so that another file in the folder cannot open the page. `unread`: the files
-    with mistakes. If one of them may have the password, the page is shown to nobody."""
+    with mistakes. If one of them may have the password, or two files have different ones, the page is shown to nobody."""
     address = next((one.supervise.listen for one in configs if one.supervise.listen), "")
     if not address:
         return None
     chosen = max(configs, key=lambda one: (bool(one.supervise.page.token_file), bool(one.supervise.page.certificate)))
     page = chosen.supervise.page
-    if not page.token_file and any(map(_may_have_password, unread)):
+    if (not page.token_file and any(map(_may_have_password, unread))) or files_with_other_passwords(configs):
         page = evolve(page, token_file=os.devnull)
     return evolve(chosen, supervise=evolve(chosen.supervise, listen=chosen.supervise.listen or address, page=page))
+
+
+def files_with_other_passwords(configs: Sequence[Config]) -> list[str]:
+    """Return the configurations with a password for the page, if they have different ones. One login shows all pairs."""
+    named = {
+        str(one.path): one.resolve_path(one.supervise.page.token_file)
+        for one in configs
+        if one.supervise.page.token_file
+    }
+    try:
+        return sorted(named) if len({file.read_bytes().strip() for file in named.values()}) > 1 else []
+    except OSError:
+        return sorted(named) if len(set(named.values())) > 1 else []
 
 
 def _may_have_password(file: Path) -> bool:

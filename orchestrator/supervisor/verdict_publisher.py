@@ -13,7 +13,7 @@ import anyio
 from attrs import define, field
 
 from orchestrator.config import Config
-from orchestrator.node.verdict import SIGNS_OF_CHANGE, StatusTexts, Verdict, own_utc_offset, subject_of_verdict
+from orchestrator.node.verdict import SIGNS_OF_CHANGE, PublishedVerdict, StatusTexts, own_utc_offset, subject_of_verdict
 from orchestrator.probes.probe import Answer
 from orchestrator.probes.probe_alarms import ProbeAlarms
 from orchestrator.text.node_records import RECORD_PATHS
@@ -138,7 +138,9 @@ class VerdictPublisher:
         age = _age_of_looks(snapshot)
         # a standby looks only after an event, and so knows the present for as long as it follows both nodes
         looked = time.clock_gettime(time.CLOCK_BOOTTIME) - (age if texts is not None else 0.0)
-        verdict = Verdict(subject_of_verdict(self.config), essence_of(snapshot), looked, texts, own_utc_offset())
+        verdict = PublishedVerdict(
+            subject_of_verdict(self.config), essence_of(snapshot), looked, texts, own_utc_offset()
+        )
         fresh = self.path.with_suffix(".new")
         with suppress(OSError):  # if /run is full, `status` looks for itself, and says so
             fresh.write_text(f"{os.getpid()} {verdict.to_json()}\n")

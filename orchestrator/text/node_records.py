@@ -47,6 +47,7 @@ RECORD_PATHS = {
     "REHEARSAL_FILE": f"{RUN}/rehearsal",  # UPTIME CHECKSUM JSON; renewed by the node's own supervisor
     "REHEARSAL_WANTED_FILE": f"{RUN}/rehearse",  # empty; until the next rehearsal has ended
     "SERVED_WITH_DIR": f"{STATE}/served-with",  # /SERVICE.began, /SERVICE.ended: JSON with digests of its settings
+    "LIFETIME_FILE": f"{STATE}/lifetime",  # OWN PEER [set-back]: two counts; until its copy is invalidated
     "RESERVE_DIR": f"{STATE}/reserve",  # /NUMBER: zeros; until a take-over finds the disk full
     "IN_MEMORY_DIR": f"{RUN}/in-memory",  # /ANY: copies that are mounted over the folders of a read-only disk
     # the data

@@ -36,7 +36,7 @@ from states.history.records import Condition, Served
 from states.machines.addresses import recorded_move
 from states.model.facts import ClusterFacts
 from states.model.layer_names import machine_label
-from states.model.problem import Problem, Severity, worst_first
+from states.model.problem import Problem, Severity, causes_first
 from states.rules.jobs import unfinished_jobs
 from states.watch.alarm_timing import nodes_in_reboot
 from states.watch.cluster_condition import condition_of
@@ -107,7 +107,7 @@ def urgency_level(shown: PublishedSnapshot) -> str:
     readiness = shown.readiness() if snapshot.goal.on_nodes else None
     if readiness is not None and lacks_promised_take_over(repair_policies(shown.config), snapshot.goal, readiness):
         return "busy" if readiness.pending else "soon"
-    return "well"
+    return "well" if trouble_kind(shown) is None else "busy"
 
 
 def unwatched_cluster_status(board: SnapshotBoard, name: str) -> tuple[str, str, str]:
@@ -218,7 +218,7 @@ def cluster_page_sections(
     return {
         "head": _cluster_header_json(shown, readiness),
         "alarms": [
-            _alarm_to_json(shown, one if has_login else _without_names(one)) for one in worst_first(snapshot.alarms)
+            _alarm_to_json(shown, one if has_login else _without_names(one)) for one in causes_first(snapshot.alarms)
         ],
         "figures": snapshot.figures,
         "nodes": [one | {"by_hand": by_hand} for one in nodes_to_json(shown, readiness.ready if readiness else ())],
@@ -273,6 +273,7 @@ def _cluster_header_json(shown: PublishedSnapshot, readiness: TakeOverReadiness 
         ],
         "doing": snapshot.doing or describe_jobs(snapshot.facts).removesuffix("."),
         "at_work": who_is_changing_cluster(snapshot),
+        "moves_by_itself": who_is_changing_cluster(snapshot) == "repair" or data.copies is CopiesState.COPYING,
         "take_over": readiness and {"answer": readiness.answer.value, "words": readiness.summary},
         "drill": drill_to_json(snapshot.health.tests.drill),
         "verified_at": snapshot.health.tests.verified_at,

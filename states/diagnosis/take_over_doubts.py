@@ -8,6 +8,7 @@ from states.model.facts import ClusterFacts, NodeFacts
 from states.model.installation import STALE_SECONDS, FailedTrial, Rehearsal
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import UP, Advice, advise_repair
+from states.rules.node_reachability import how_to_rename, is_renamed
 
 NOT_READY = ProblemKind("not-ready", Severity.WARNING)
 SILENT_SUPERVISOR = ProblemKind(NOT_READY.code, Severity.WARNING, must_last_seconds=180.0)
@@ -29,6 +30,9 @@ def rehearsal_of(node: NodeFacts) -> Rehearsal | None:
 def failed_trials(node: NodeFacts) -> tuple[FailedTrial, ...]:
     """Return the node's failed trials. A result that is no longer renewed counts as a failure, because the supervisor
     would have to take over."""
+    if is_renamed(node):
+        said = f"DRBD and the supervisors know it only as {node.name}"
+        return (FailedTrial(f"is called {node.hostname} now", said, how_to_rename(node), freezes=True),)
     found = rehearsal_of(node)
     if found is None:
         return ()

@@ -42,7 +42,7 @@ from states.health.problem_kinds import (
 )
 from states.health.risky_settings import missing_safeguard_problems
 from states.health.room import full_file_system_alarms
-from states.health.serving_summary import ServingSummary, is_out_of_sight
+from states.health.serving_summary import ServingState, ServingSummary, is_out_of_sight
 from states.health.unserved import address_alarms
 from states.machines.layer_state import can_side_serve_layer, effective_layer_fact, stack_with_services_placed
 from states.machines.machine_health import is_at_or_beyond_goal_state
@@ -68,6 +68,7 @@ from states.model.state_enums import ConnectionState, DiskState, Layer, Resource
 from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.planning.waiting_advice import advice_while_fence_runs, advice_while_io_frozen
+from states.rules.mounted_by_hand import mounted_by_hand_problems
 from states.rules.node_reachability import evidence_node_is_running, how_to_fence_node, task_for_silent_node
 from states.subjects.splitbrain.problems import EVIDENCE_BY_STATE
 
@@ -129,6 +130,7 @@ def cluster_alarms(
         *(one for wanted, pair in pairs for one in _missing_tie_breaker_alarms(facts, wanted, kept)),
         *(one for wanted, pair in pairs for one in _drbd_prerequisite_alarms(goal, facts, wanted, pair, kept)),
         *layers,
+        *mounted_by_hand_problems(goal, facts, kept),
         *address_alarms(facts, kept),
         *full_file_system_alarms(goal, facts, off),
     )
@@ -179,7 +181,8 @@ def _advise_switching_on(goal: Goal, node: str) -> Advice:
 def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node: NodeFacts) -> Iterator[Problem]:
     name, words = node.name, goal.arbiter.words
     why = " ".join(filter(None, (facts.describe_fence_of(name), node.why)))
-    goes_on = "the others continue" if len(facts.nodes) > 2 else "the other node continues"
+    others = "the others continue" if len(facts.nodes) > 2 else "the other node continues"
+    goes_on = f", and {others} without it" * bool(serving.nodes or serving.answer is ServingState.YES)
     if node.reachable:
         for one in node.fencing:
             yield Problem(
@@ -193,7 +196,7 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
         yield Problem(
             NODE_OFF,
             name,
-            f"{name} {facts.describe_off()}, and {goes_on} without it",
+            f"{name} {facts.describe_off()}{goes_on}",
             why,
             _advise_switching_on(goal, name),
         )
@@ -222,7 +225,7 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
         yield Problem(
             NODE_UNREACHABLE,
             name,
-            f"{name} {facts.describe_silence(name)}, and {goes_on} without it",
+            f"{name} {facts.describe_silence(name)}{goes_on}",
             why,
             Advice(first=task_for_silent_node(facts, name)),
         )
@@ -240,7 +243,8 @@ def _node_alarms(goal: Goal, facts: ClusterFacts, serving: ServingSummary, node:
         yield Problem(
             NODE_UNREACHABLE,
             name,
-            f"{name} {facts.describe_silence(name)}, and it is not known whether it is off",
+            f"{name} {facts.describe_silence(name)}"
+            + ", and it is not known whether it is off" * (name not in facts.unpowered),
             node.why,
             how_to_fence_node(goal, name),
             CRITICAL,

@@ -33,7 +33,8 @@ class SelfRepair:
     at work. Each is None otherwise.
     The supervisor `leaves` some machines alone, and repairs those of `later` after a layer that they
     need. `recovers`: the resources whose split brain it ends, because one side has changed nothing.
-    `reconnects`: a node has just returned, so a missing connection does not show a broken network yet."""
+    `reconnects`: a node has just returned, so a missing connection does not show a broken network yet. `fences`: it switches
+    a node off if that serves nobody."""
 
     take_over: ManualTask | None = None
     wait: ManualTask | None = None
@@ -41,12 +42,15 @@ class SelfRepair:
     later: frozenset[str] = frozenset()
     recovers: frozenset[str] = frozenset()
     reconnects: bool = False
+    fences: bool = False
 
     @classmethod
     def by_supervisor(cls, goal: Goal, refused: Mapping[str, Refused]) -> SelfRepair:
         """Return what a repair with this goal takes care of, with those that follow it."""
         recovers = frozenset(one.resource for one in goal.consents)
-        return cls(wait=WAIT_FOR_REPAIR, leaves=goal.left_alone, recovers=recovers).with_refusals(refused)
+        return cls(wait=WAIT_FOR_REPAIR, leaves=goal.left_alone, recovers=recovers, fences=goal.fences).with_refusals(
+            refused
+        )
 
     def with_refusals(self, refused: Mapping[str, Refused]) -> SelfRepair:
         """Return the same repair, with the machines for which the rules allow no step now."""
@@ -60,6 +64,8 @@ class SelfRepair:
         return alarms if self.wait is None else tuple(map(self._soften, alarms))
 
     def _soften(self, alarm: Problem) -> Problem:
+        if self._is_own_fence(alarm.advice):
+            return evolve(alarm, advice=Advice(first=self.wait))
         if alarm.kind not in KINDS_OF_STATES or alarm.severity is Severity.NOTICE or alarm.about in self.leaves:
             return alarm
         if alarm.kind in (SPLIT_BRAIN, DIVERGED):
@@ -79,10 +85,13 @@ class SelfRepair:
             return Advice(command=STATUS, first=self.wait)
         return planned
 
+    def _is_own_fence(self, advice: Advice) -> bool:
+        return self.fences and advice.command[:2] == orchestrate_command("fence") and not advice.cost
+
     def _is_supervisors_work(self, advice: Advice) -> bool:
         if advice.first is not None:
             return self.reconnects and advice.first.kind is ManualTaskKind.REPAIR_NETWORK
-        return not advice.cost and advice.command in SUPERVISORS_WORK
+        return self._is_own_fence(advice) or (not advice.cost and advice.command in SUPERVISORS_WORK)
 
 
 def has_node_just_returned(facts: ClusterFacts) -> bool:

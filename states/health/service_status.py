@@ -52,7 +52,7 @@ def _status_of_service(goal: Goal, facts: ClusterFacts, name: str, resource: str
             name, resource, node.name, False, f"{node.name} {facts.describe_silence(node.name)}, and {silent}"
         )
     if not node.reachable:
-        runs = False if node.name in facts.nodes_fenced else None
+        runs = False if node.name in (*facts.nodes_fenced, *facts.unpowered) else None
         return ServiceStatus(
             name, resource, node.name, runs, f"{node.name} {why_unseen_node_may_not_serve(facts, node.name)}"
         )

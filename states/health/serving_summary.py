@@ -290,7 +290,7 @@ def _usability(
     if not node.reachable and isinstance(node.layer("addresses"), PartlyServingLayer):
         return UsabilityOnNode(part, node.name, False, facts.describe_silence(node.name), away=True)
     if not node.reachable:
-        usable = False if node.name in facts.nodes_fenced else None
+        usable = False if node.name in (*facts.nodes_fenced, *facts.unpowered) else None
         return UsabilityOnNode(part, node.name, usable, why_unseen_node_may_not_serve(facts, node.name), away=True)
     if obstacle is None and is_fenced_since_its_look(facts, node, resource):
         return UsabilityOnNode(part, node.name, False, facts.describe_off(), away=True)

@@ -13,7 +13,7 @@ from states.model.address_move import Unreached
 from states.model.clients_network import advise_move_back, advise_network_repair, nodes_cut_off
 from states.model.facts import ClusterFacts
 from states.model.layer_names import layer_id
-from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity
+from states.model.problem import Depth, LayerOnNode, Problem, ProblemKind, Severity
 from states.model.remedy import CHECK, Advice, advise_repair, orchestrate_command
 from states.model.service_checks import PartlyServingLayer, facts_with_unserved
 from states.model.state_enums import Layer
@@ -21,14 +21,14 @@ from states.model.state_enums import Layer
 ADDRESS_UNSERVED = ProblemKind("address-unserved", Severity.CRITICAL, immediate=True, only_leader_knows=True)
 ADDRESS_ON_NO_NODE = ProblemKind("address-on-no-node", Severity.CRITICAL, comes_first=True)
 ADDRESSES_TAKEN_AWAY = ProblemKind("addresses-taken-away", Severity.WARNING)
-CLIENTS_NETWORK_LOST = ProblemKind("clients-network-lost", Severity.WARNING)
+CLIENTS_NETWORK_LOST = ProblemKind("clients-network-lost", Severity.WARNING, depth=Depth.NETWORK)
 NFS_UNSERVED = ProblemKind("nfs-unserved", Severity.CRITICAL, must_last_seconds=45.0)
 """The NFS server starts with each move of its address, and a supervisor tries to start it again."""
 SHARE_REFUSES = ProblemKind("share-refuses", Severity.CRITICAL)
 SHARES_UNTRIED = ProblemKind("shares-untried", Severity.NOTICE)
 USUAL_CLIENTS_REFUSED = ProblemKind("usual-clients-refused", Severity.NOTICE)
 """No alarm, because all clients may be behind a router, or set up for this server."""
-WRITES_WAIT = ProblemKind("writes-wait", Severity.CRITICAL)
+WRITES_WAIT = ProblemKind("writes-wait", Severity.CRITICAL, depth=Depth.COPIES)
 LOCKS_WAIT = ProblemKind("locks-wait", Severity.CRITICAL)
 HEADLINES_OF_WAITS = {WRITES_WAIT.code: "Writes hang.", LOCKS_WAIT.code: "Some files hang."}
 SEEN_BEFORE_MOVE = {

@@ -197,6 +197,18 @@ def describe_data(incident: Incident) -> str:
     return f"The copies of the data stayed the same.{chosen}"
 
 
+def describe_loss(incident: Incident) -> str:
+    """Say that an outage has lost nothing. A node that had gone on without a confirmed write would be in split brain
+    with the other one, so this is certain only once both copies are the same again."""
+    last = incident.after.condition if incident.after else None
+    has_discarded = incident.copies_differed or any(one.what is DeedKind.CONSENT for one in incident.deeds)
+    if not any(not one.planned for one in incident.outages) or has_discarded:
+        return ""
+    if last is not None and last.copies is CopiesState.EQUAL and not incident.ongoing:
+        return "No confirmed write was lost."
+    return "Whether a write was lost is known when both copies are the same again."
+
+
 def describe_actors(incident: Incident) -> str:
     """Summarize what people and supervisors did. `incident_events` lists each deed."""
     said = [_describe_deed(one) for one in incident.deeds if one.what in SERIOUS_DEEDS]
@@ -221,9 +233,8 @@ def _summarize_steps(host: str, steps: list[Deed]) -> str:
     clauses = []
     for run in kinds.values():
         names = list(dict.fromkeys(one.step.plain_subject for one in run))
-        about = (
-            list_names(names) if len(names) <= 2 else f"{len(names)} {'parts' if run[0].step.of_layer else 'resources'}"
-        )
+        many = "what runs on DRBD" if run[0].step.of_layer else f"{len(names)} resources"
+        about = list_names(names) if len(names) <= 2 else many
         words = run[0].step.history_words[0]
         clauses.append(words.format(do=run[0].step.plain_kind, about=about, node=list_names(one.node for one in run)))
     return f"The supervisor on {host} {list_names(clauses)}."
@@ -231,7 +242,9 @@ def _summarize_steps(host: str, steps: list[Deed]) -> str:
 
 def summarize_incident(incident: Incident) -> list[str]:
     """The sentences that follow the cause."""
-    return [words for say in (describe_clients, describe_actors, describe_data) if (words := say(incident))]
+    return [
+        words for say in (describe_clients, describe_actors, describe_data, describe_loss) if (words := say(incident))
+    ]
 
 
 def describe_drill(deed: Deed) -> str:

@@ -280,11 +280,13 @@ class ClusterFacts:
     """The newest look at each node, in the order of the configuration. `pairs`, `views`, `volume_numbers`: what
     `states.machines.resource_pair` and `states.model.per_volume_facts` have worked out of these facts: they are asked
     many times. `addresses_on_no_node`: only in the facts that people see, because one look cannot tell such an address
-    from one that moves. `waits`: also only there. Sentences that say what clients wait for, although all layers run."""
+    from one that moves. `waits`: also only there. Sentences that say what clients wait for, although all layers run.
+    `unpowered`: also only there. Nodes whose power switches say that they are off, which no rule relies on."""
 
     nodes: tuple[NodeFacts, ...] = field(default=(), converter=_keep_links_within_cluster)
     addresses_on_no_node: tuple[str, ...] = field(default=(), repr=False)
     waits: tuple[str, ...] = field(default=(), repr=False)
+    unpowered: tuple[str, ...] = field(default=(), repr=False)
     pairs: dict[str, Any] = field(factory=dict, init=False, eq=False, repr=False)
     views: dict[str, tuple[ClusterFacts, ...]] = field(factory=dict, init=False, eq=False, repr=False)
     volume_numbers: dict[str, tuple[int, ...]] = field(factory=dict, init=False, eq=False, repr=False)
@@ -333,6 +335,8 @@ class ClusterFacts:
 
     def describe_silence(self, name: str) -> str:
         """Return the words that follow the name of a node that could not be looked at, and is not said to be off."""
+        if name in self.unpowered:
+            return "has no power"
         slow = self.node(name).inconclusive or self.is_only_slow(name)
         return "did not answer in time" if slow else "cannot be reached"
 
@@ -359,7 +363,7 @@ class ClusterFacts:
     def with_node(self, node: NodeFacts) -> ClusterFacts:
         """The same cluster with a newer look at one node."""
         nodes = tuple([node if old.name == node.name else old for old in self.nodes])
-        return ClusterFacts(nodes, self.addresses_on_no_node, self.waits)
+        return ClusterFacts(nodes, self.addresses_on_no_node, self.waits, self.unpowered)
 
 
 def describe_drbd_connection_to(facts: ClusterFacts, name: str) -> str:

@@ -153,6 +153,7 @@ class Goal:
     leaves_installation: bool = False  # the nodes' program and cluster.toml stay as they are
     gives_way: str = ""  # on this node, the layers of `left_alone` are stopped before any layer starts
     empties: str | None = None  # the run only moves the addresses away from this node; "": it only gives them back
+    mount_points: tuple[str, ...] = field(default=(), repr=False)  # those of cluster.toml
 
     @property
     def applies_config(self) -> bool:

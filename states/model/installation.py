@@ -8,6 +8,8 @@ from enum import Enum
 
 from attrs import field, frozen
 
+from states.model.lifetime import Lifetime
+
 
 class Installed(Enum):
     """Whether one part is installed on a node, and whether it is the wished one."""
@@ -108,6 +110,7 @@ class Installation:
     program_digest: str = ""  # of the program that it has
     supervisor_pid: str = ""
     needs_account: bool = False  # the nodes' own account is to be made
+    lifetime: Lifetime | None = field(default=None, repr=False)
 
 
 def logins_digest(logins: Iterable[NodeLogin]) -> str:

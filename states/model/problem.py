@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from enum import Enum
+from enum import Enum, IntEnum
 
 from attrs import Factory, field, frozen
 
@@ -36,6 +36,16 @@ class Scope(Enum):
     NODE = "node"
     LAYER = "layer"
     RESOURCE = "resource"
+
+
+class Depth(IntEnum):
+    """Where a fault lies, the lowest first. Each one can cause those above it."""
+
+    NODE = 1
+    NETWORK = 2
+    COPIES = 3
+    LAYER = 4
+    CLIENTS = 5
 
 
 @frozen
@@ -71,6 +81,8 @@ class ProblemKind:
     """The same for its command."""
     evidence_is_a_tally: bool = False
     """Its evidence keeps growing for the same cause, so a change of that alone is worth no further alert."""
+    depth: Depth | None = None
+    """None if it neither causes another problem, nor follows from one."""
 
 
 @frozen
@@ -160,7 +172,24 @@ class Problem:
         """True if it says that clients are not served, whatever the cause."""
         return isinstance(self.subject, ClientsOf)
 
+    @property
+    def depth(self) -> Depth | None:
+        """See ProblemKind."""
+        return Depth.CLIENTS if self.is_outage else self.kind.depth
+
 
 def worst_first(problems: Iterable[Problem]) -> tuple[Problem, ...]:
     """Sort problems by severity, the worst first. Problems of one severity keep their order."""
     return tuple(sorted(problems, key=lambda one: -one.severity.rank))
+
+
+def causes_first(problems: Iterable[Problem]) -> tuple[Problem, ...]:
+    """Sort problems as a person should read them. A cause comes before what follows from it, and is as urgent as that."""
+    found = worst_first(problems)
+    chain = [one for one in found if one.depth and one.severity is not Severity.NOTICE]
+
+    def place(one: Problem) -> tuple[bool, int, int]:
+        is_first = one.kind.comes_first and one.severity is not Severity.NOTICE
+        return not is_first, -(chain[0] if one in chain else one).severity.rank, one.depth or len(Depth) + 1
+
+    return tuple(sorted(found, key=place))

@@ -44,6 +44,7 @@ class Advice:
     prints it adds. `machine`: the node to type it on; "" for the machine that has cluster.toml. `cost`: a sentence
     about what may be lost or interrupted, "" if nothing can. `first`: what a person has to do before the command, or in
     place of one. `repeats`: the command is the one that was refused, and only whoever prints the advice knows it.
+    `otherwise`: a way with a risk, for somebody who cannot take this one.
     """
 
     reason: str = ""
@@ -52,6 +53,7 @@ class Advice:
     cost: str = ""
     first: ManualTask | None = None
     repeats: bool = False
+    otherwise: Advice | None = None
 
     @property
     def is_actionable(self) -> bool:
@@ -67,7 +69,8 @@ class Advice:
         first, *later = [
             part for part in (self.first.words if self.first is not None else "", self.cost, typed) if part
         ] or [""]
-        return ". ".join([first, *(_capitalize_sentence(part, self) for part in later)])
+        risky = [f"If you cannot, and accept a risk: {self.otherwise}"] if self.otherwise else []
+        return ". ".join([first, *(_capitalize_sentence(part, self) for part in later), *risky])
 
 
 def _capitalize_sentence(words: str, advice: Advice) -> str:
@@ -114,6 +117,12 @@ UP, STATUS, CHECK = orchestrate_command("up"), orchestrate_command("status"), or
 APPLY_CONFIG = (*UP, "--apply-config")
 RUN_AGAIN_TEXT = "run the same command again"
 """What a refusal says to somebody who has just typed a command."""
+
+
+def advise_node_before_risk(lost: str, risky: Advice) -> Advice:
+    """Return the choice between bringing a node back, which is safe, and going on without it."""
+    task = ManualTask(ManualTaskKind.SWITCH_ON, f"switch {lost} on, which loses nothing", lost)
+    return Advice(command=UP, first=task, otherwise=risky)
 
 
 def with_command_to_repeat(advice: Advice, command: tuple[str, ...]) -> Advice:

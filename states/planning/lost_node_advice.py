@@ -11,7 +11,15 @@ from attrs import evolve
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, RunLedger
 from states.model.quorum import is_primary_without_quorum
-from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, orchestrate_command
+from states.model.remedy import (
+    STATUS,
+    UP,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    advise_node_before_risk,
+    orchestrate_command,
+)
 from states.model.state_enums import Layer, Role
 from states.model.step_kinds import Action
 from states.planning.plan import Plan, build_plan
@@ -69,7 +77,9 @@ def _advice_to_keep_node_out(goal: Goal, facts: ClusterFacts, lost: str, ledger:
     if _any_node_awaits_fencing(facts) or (_plan_has_steps(alone) and alone.refused is None):
         return advise_fencing(goal, facts, lost)
     if alone.refused is not None and alone.refused.rule == UNSURE:
-        return _as_risky_alternative(advise_fencing(goal, facts, lost), lost, alone.refused.advice.cost)
+        return _as_risky_alternative(
+            advise_fencing(goal, facts, lost), lost, (alone.refused.advice.otherwise or alone.refused.advice).cost
+        )
     return _advise_restoring_lost_node(facts, lost, alone)
 
 
@@ -89,24 +99,14 @@ def _advice_without_fencing(goal: Goal, facts: ClusterFacts, lost: str, ledger: 
         ),
         None,
     )
-    if found is None:
-        return _advise_restoring_lost_node(facts, lost)
-    return (
-        _as_risky_alternative(found, lost, found.cost)
-        if found.first is not None and found.first.kind is ManualTaskKind.SWITCH_OFF
-        else found
-    )
+    return found or _advise_restoring_lost_node(facts, lost)
 
 
 def _as_risky_alternative(advice: Advice, lost: str, cost: str) -> Advice:
-    """Reword advice as the second choice, after bringing the lost node back, which loses nothing."""
-    words = (
-        f"if you can, switch {lost} on and type `orchestrate up`, which loses nothing. If not, make sure that {lost} "
-        "has no power"
-    )
-    return evolve(
-        advice, reason=f"to go on without {lost}", cost=cost, first=ManualTask(ManualTaskKind.DECIDE, words, lost)
-    )
+    """Make advice the second choice, after bringing the lost node back."""
+    switches_off = advice.command[:2] == orchestrate_command("fence")
+    task = None if switches_off else ManualTask(ManualTaskKind.DECIDE, f"make sure that {lost} has no power", lost)
+    return advise_node_before_risk(lost, evolve(advice, reason=f"to go on without {lost}", cost=cost, first=task))
 
 
 def _freezes_without_peer(goal: Goal) -> bool:

@@ -88,7 +88,7 @@ def _refuse_if_lower_layer_not_up(asked: RuleContext) -> Found:
 
 def _refuse_promote_of_stale_disk(asked: RuleContext) -> Found:
     side, peer = asked.own_side, asked.peer_side
-    if old := old_copy(asked.facts.node(side.node), asked.wanted.name):
+    if old := old_copy(asked.facts, side.node, asked.wanted.name):
         return old
     if asked.resource_pair.has_one_diskless_side and asked.wanted.to:
         # both use the disk that is left

@@ -7,7 +7,16 @@ from attrs import evolve
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Goal, RefusalKind, Refused, WantedResource
 from states.model.per_volume_facts import facts_per_volume
-from states.model.remedy import STATUS, Advice, ManualTask, ManualTaskKind, advise_decision, advise_edit
+from states.model.remedy import (
+    STATUS,
+    UP,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    advise_decision,
+    advise_edit,
+    advise_repair,
+)
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import DiskState, Role
 from states.rules.stale_copy import first_manual_promote_advice
@@ -79,6 +88,16 @@ def how_to_fence_node(goal: Goal, node: str) -> str:
     )
 
 
+def is_renamed(node: NodeFacts) -> bool:
+    """Whether a node has got another host name since `up` has set it up. DRBD goes on, but drbdadm fails."""
+    return node.hostname not in ("", node.name) and node.installation is not None and bool(node.installation.cluster)
+
+
+def how_to_rename(node: NodeFacts) -> str:
+    """The task that gives a node its name back."""
+    return f"type `hostname {node.name}`, and write that name into /etc/hostname"
+
+
 def hostname_mismatch_refusal(node: NodeFacts) -> Refused:
     """Return the refusal for a machine whose host name differs from the node's name in cluster.toml. It may be another
     machine, or the same name spelt in another way."""
@@ -86,11 +105,16 @@ def hostname_mismatch_refusal(node: NodeFacts) -> Refused:
     name, host = node.name.lower(), node.hostname.lower()
     if name == host or name.startswith(f"{host}.") or host.startswith(f"{name}."):
         quoted = f'"{node.hostname}"' if "." in node.hostname else node.hostname
+        instead = f". If it was renamed, {how_to_rename(node)} instead" * any(side.configured for _, side in node.sides)
+        edit = advise_edit(
+            f"in cluster.toml, replace {node.name} by {node.hostname} everywhere: [node.{quoted}]{instead}"
+        )
+        back = advise_repair(node.name, f"on {node.name}, {how_to_rename(node)}", UP)
         return Refused(
             "right-node",
             what,
             f"the machine is called {node.hostname} (`uname -n`), and DRBD knows it only by that name",
-            advise_edit(f"in cluster.toml, replace {node.name} by {node.hostname} everywhere: [node.{quoted}]"),
+            back if is_renamed(node) else edit,
         )
     return Refused(
         "right-node",

@@ -12,10 +12,20 @@ from states.model.copy_age import (
     is_outdated_or_inconsistent,
     may_take_over_by_ticket,
 )
-from states.model.facts import ClusterFacts, NodeFacts
+from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger, WantedResource
+from states.model.lifetime import LIFETIME_PATH
 from states.model.quorum import has_quorum_without_peer
-from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind, advise_repair, orchestrate_command
+from states.model.remedy import (
+    UP,
+    Advice,
+    ManualTask,
+    ManualTaskKind,
+    advise_node_before_risk,
+    advise_repair,
+    advise_script,
+    orchestrate_command,
+)
 from states.model.resource_on_node import ResourceOnNode
 from states.model.state_enums import Direction, DiskState, Role
 from states.rules.other_cluster_managers import find_resource_manager
@@ -31,7 +41,7 @@ def refuse_start_on_maybe_stale_copy(asked: RuleContext) -> tuple[str, Advice] |
     side, other = asked.own_side, asked.peer_side.node
     if asked.goal.risks_old_data and not asked.goal.unasked:
         return None
-    if old := old_copy(asked.facts.node(side.node), asked.wanted.name):
+    if old := old_copy(asked.facts, side.node, asked.wanted.name):
         return old[0], _advise_peer_or_risk(side.node, other, f"Files on {side.node} will be missing or damaged")
     if asked.wanted.is_link or has_quorum_without_peer(side):  # DRBD's quorum vouches for it
         return None
@@ -55,13 +65,8 @@ def refuse_start_on_maybe_stale_copy(asked: RuleContext) -> tuple[str, Advice] |
 
 
 def _advise_peer_or_risk(node: str, other: str, cost: str) -> Advice:
-    words = f"if you can, switch {other} on and type `orchestrate up`, which loses nothing"
-    return Advice(
-        f"to serve from {node} anyway",
-        orchestrate_command("up", "--degraded", RISK_FLAG),
-        cost=cost,
-        first=ManualTask(ManualTaskKind.DECIDE, words, other),
-    )
+    risky = Advice(f"to serve from {node} anyway", orchestrate_command("up", "--degraded", RISK_FLAG), cost=cost)
+    return advise_node_before_risk(other, risky)
 
 
 def describe_stale_data_risk(node: str, other: str) -> str:
@@ -121,30 +126,13 @@ def advise_manual_promotion(
             f"If the link broke before {lost} stopped, {side.node} lacks what {lost} wrote in "
             f"between{_auto_discard_warning(side, wanted, lost)}"
         )
-        return Advice(
-            f"to serve without {lost}",
-            ("drbdadm", "primary", wanted.name),
-            side.node,
-            cost,
-            ManualTask(
-                ManualTaskKind.DECIDE,
-                f"if you can, switch {lost} on and type `orchestrate up`. If not, make sure that it has no power",
-                lost,
-            ),
-        )
-    words = (
-        f"{side.node} has not been connected since its start, so {lost} may have newer data. If you can, switch {lost} "
-        f"on and type `orchestrate up`, which loses nothing. If not, make sure that {lost} has no power"
-    )
-    if not side.attached:
-        words += f", and type `drbdadm up {wanted.name}` on {side.node}"
-    return Advice(
-        f"to serve without {lost} anyway",
-        ("drbdadm", "primary", wanted.name),
-        side.node,
-        describe_stale_data_risk(side.node, lost) + _auto_discard_warning(side, wanted, lost),
-        ManualTask(ManualTaskKind.DECIDE, words, lost),
-    )
+        steps = ""
+    else:
+        steps = "" if side.attached else f", and type `drbdadm up {wanted.name}` on {side.node}"
+        cost = describe_stale_data_risk(side.node, lost) + _auto_discard_warning(side, wanted, lost)
+    task = ManualTask(ManualTaskKind.DECIDE, f"make sure that {lost} has no power{steps}", lost)
+    risky = Advice(f"to serve without {lost}", ("drbdadm", "primary", wanted.name), side.node, cost, task)
+    return advise_node_before_risk(lost, risky)
 
 
 def _ledger_knows_newer_data(side: ResourceOnNode, wanted: WantedResource, ledger: RunLedger, *, several: bool) -> bool:
@@ -165,9 +153,24 @@ def _auto_discard_warning(side: ResourceOnNode, wanted: WantedResource, lost: st
     )
 
 
-def old_copy(node: NodeFacts, resource: str) -> tuple[str, Advice] | None:
+def was_set_back(facts: ClusterFacts, name: str) -> bool:
+    """Whether a node has lived for a shorter time than another one has seen it live."""
+    found = {
+        one.name: one.installation.lifetime for one in facts.nodes if one.installation and one.installation.lifetime
+    }
+    return name in found and any(
+        found[name].is_behind(one) for other, one in found.items() if other != name or one.is_set_back
+    )
+
+
+def old_copy(facts: ClusterFacts, name: str, resource: str) -> tuple[str, Advice] | None:
     """Return the evidence that this node's disk has gone back in time, and the advice for while its peer runs. None if
     there is no evidence."""
+    node = facts.node(name)
+    if was_set_back(facts, name):
+        script = f"drbdadm invalidate all && rm {LIFETIME_PATH}"
+        seen = f"{name} was set back in time, as by a restored snapshot, so its copy is old although DRBD calls it UpToDate"
+        return seen, advise_script(name, "to have it copied anew", script)
     found = node.installation.rehearsal if node.installation else None
     for one in found.failures if found else ():
         if one.old_copy_of == resource:

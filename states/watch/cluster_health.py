@@ -17,7 +17,7 @@ from states.health.take_over_readiness import TakeOver, TakeOverReadiness
 from states.health.what_if import Forecaster
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, RunLedger
-from states.model.problem import Problem, Severity, worst_first
+from states.model.problem import Problem, Severity, causes_first, worst_first
 from states.model.remedy import ManualTaskKind
 from states.planning.repair.limits import RepairHistory
 from states.planning.repair.plan import RepairPolicies
@@ -95,7 +95,7 @@ def judge_health(
     alarms = worst_first((*seen, *alarms_of_leader(facts, seen)))
     kept = [f"{node.name} is in maintenance: {node.maintenance}" for node in facts.nodes if node.maintenance]
     kept += [f"{name} is rebooting" for name in sorted(nodes_in_reboot(facts))]
-    problems = [*(one.what for one in alarms), *kept]
+    problems = [*(one.what for one in causes_first(alarms)), *kept]
     if readiness is not None and lacks_promised_take_over(policies, goal, readiness):
         problems = problems or [readiness.summary.rstrip(".")]
     if alarms and alarms[0].severity is Severity.CRITICAL:
@@ -105,7 +105,7 @@ def judge_health(
     else:
         level = HealthLevel.WARNING if problems else HealthLevel.OK
     summary = first_and_count(problems) or serving.summary.rstrip(".")
-    if alarms and (task := alarms[0].advice.first) is not None and task.kind is ManualTaskKind.WAIT:
+    if alarms and (task := causes_first(alarms)[0].advice.first) is not None and task.kind is ManualTaskKind.WAIT:
         summary += f"; {task.words}"
     return ClusterHealth(
         level,

@@ -77,7 +77,7 @@ def test_where_no_lab_can_be_made_the_nodes_are_simulated_and_it_says_so(tmp_pat
     assert "no lab can run here: " in said
     assert "THE NODES ARE SIMULATED" in said
     assert "create metadata" in stdout
-    assert stdout.count("DualPrimary") == 2  # `up` ends with it, `status` sees it
+    assert stdout.count("can be used on linux-nas01 and linux-nas02") == 2  # `up` ends with it, `status` sees it
     assert "copying" in rest
     assert gone(tmp_path)
     kinds = [record["kind"] for record in read_records(tmp_path / "lab" / "simulated" / "journal.jsonl")]
@@ -123,7 +123,7 @@ def test_kept_nodes_stay_until_ctrl_c(tmp_path: Path) -> None:
         config = tmp_path / "lab" / "simulated" / "cluster.toml"
         argv = [sys.executable, "-m", "orchestrator", "-c", str(config), "status"]
         status = subprocess.run(argv, cwd=ROOT, capture_output=True, text=True)
-        assert (status.returncode, "DualPrimary" in status.stdout) == (0, True)
+        assert (status.returncode, "can be used on linux-nas01 and linux-nas02" in status.stdout) == (0, True)
         typed = ["status"], ["watch", "--once"], ["maintenance", "on", "linux-nas01"], ["supervise", "--check"]
         status, watched, kept, checked = (
             json.loads(subprocess.check_output([*argv[:-1], *words, "--json"], cwd=ROOT, text=True)) for words in typed

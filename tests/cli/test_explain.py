@@ -30,8 +30,10 @@ from orchestrator.documentation_search import (
 )
 from orchestrator.drbd.connection_log import last_disconnect_reason
 from orchestrator.errors import ConfigError
-from orchestrator.render import print_status_and_next_step
+from orchestrator.render import make_console
+from orchestrator.render.status_tables import layer_status_table, resource_status_table
 from states.diagnosis.causes import Cause
+from states.machines.layer_state import stack_with_services_placed
 from states.model.state_enums import ConnectionState, DiskState, Layer, Node, Recovery, ReplicationState, Resource, Role
 from states.rules.invariants import RULES
 from tests.supervisor.monitoring_docs_support import names_of_alarms
@@ -128,9 +130,10 @@ def cells(situation: Situation) -> set[str]:
         resource={one.name: None for one in situation.goal.resources},
     )
     out = io.StringIO()
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("orchestrator.render.config_digest", lambda _: "")  # a situation has no cluster.toml
-        print_status_and_next_step(config, situation.facts, out)
+    console = make_console(out)
+    console.print(resource_status_table(config, situation.facts, roomy=True))
+    if situation.goal.stack is not None:
+        console.print(layer_status_table(stack_with_services_placed(situation.goal, situation.facts), situation.facts))
     in_tables = [cell for line in out.getvalue().splitlines() for cell in re.split("[│┃]", line)[1:-1]]
     words = {word for cell in in_tables for word in re.split(", |: ", cell.strip())}
     amount = re.compile(r"[\d.]+ [KMGT]iB( \((?P<about>.*)\))?|\d+ sessions")

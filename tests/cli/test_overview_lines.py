@@ -17,7 +17,6 @@ from orchestrator.cli.overview import row_from_facts
 from orchestrator.cli.status_plugin import cluster_plugin_line, folder_plugin_line
 from orchestrator.probes.all_probes import PROBES
 from orchestrator.probes.probe import Question
-from orchestrator.render import print_cluster_state
 from orchestrator.render.overview import ClusterRow, overview_screen, worst_first
 from states.health.serving_summary import ServingState
 from states.health.unserved import WRITES_WAIT
@@ -27,6 +26,7 @@ from states.model.running_config import RecordsOnNode
 from states.model.verify_record import VerifyRecord, VerifyResult
 from states.watch.cluster_health import ClusterHealth, HealthLevel
 from tests.support.stack_cluster import FENCED, ONE, OTHER, away, facts_of, loaded, with_side
+from tests.support.status_text import print_status_of
 
 
 def row(name, level=HealthLevel.OK, served=ServingState.YES, summary="words"):
@@ -105,7 +105,7 @@ def test_a_proxy_command_is_shown_only_on_demand(tmp_path, why):
     reason = "proxy command 'nc 192.0.2.2 22' ended with 1: nc: timed out ([Errno 104] Connection reset by peer)"
     facts = away(facts_of(config))
     facts = facts.with_node(evolve(facts.node(OTHER), why=f"unreachable: {OTHER}: {reason}"))
-    print_cluster_state(config, facts, out, why=why)
+    print_status_of(config, facts, out, why=why)
     assert f"{OTHER} cannot be reached: {reason if why else 'the proxy says: nc: timed out'}\n" in out.getvalue()
 
 

@@ -11,11 +11,11 @@ from attrs import evolve
 
 from orchestrator.cli.status_report import status_to_json
 from orchestrator.config import Config
-from orchestrator.render import print_status_and_next_step
 from states.health.take_over_readiness import take_over_to_promise
 from states.model.facts import ClusterFacts, LayerFact, PendingFenceFact
 from states.model.state_enums import ConnectionState, Direction, Layer
 from tests.support.stack_cluster import ONE, OTHER, away, facts_of, loaded, with_layer
+from tests.support.status_text import print_status_of
 
 
 def frozen(config: Config, said: str = "", since: float = 566.0) -> ClusterFacts:
@@ -28,7 +28,7 @@ def frozen(config: Config, said: str = "", since: float = 566.0) -> ClusterFacts
 
 def drawn(config: Config, facts: ClusterFacts) -> str:
     out = io.StringIO()
-    print_status_and_next_step(config, facts, out)
+    print_status_of(config, facts, out)
     return out.getvalue()
 
 
@@ -76,7 +76,7 @@ def test_a_layer_that_is_down_because_of_a_lower_one_is_explained_only_on_demand
     assert f"{ONE}: the lock manager is down: dlm does not run" in drawn(config, facts)
     assert "no locks" not in drawn(config, facts)
     out = io.StringIO()
-    print_status_and_next_step(config, facts, out, why=True)
+    print_status_of(config, facts, out, why=True)
     assert f"{ONE}: LVM's lock daemon is down: no locks" in out.getvalue()
 
 
@@ -102,7 +102,7 @@ class Terminal(io.StringIO):
 def test_on_eighty_columns_both_nodes_have_their_whole_names(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     config, out = loaded(tmp_path), Terminal()
-    print_status_and_next_step(config, facts_of(config), out)
+    print_status_of(config, facts_of(config), out)
     row = next(line for line in out.getvalue().splitlines() if "DualPrimary" in line)
     assert ONE in row
     assert all(word in out.getvalue() for word in (OTHER, "Connected", "UpToDate"))

@@ -13,7 +13,6 @@ from attrs import evolve
 
 from orchestrator.drbd.forecasts import build_forecaster, forecasts_to_json
 from orchestrator.node.records import format_drill_record, parse_node_records
-from orchestrator.render import print_cluster_state
 from orchestrator.subjects.drill.run import Drill
 from orchestrator.subjects.rehearsal.record import format_record, parse_record
 from orchestrator.subjects.rehearsal.trials import Pace, trials_of_node
@@ -35,6 +34,7 @@ from states.watch.cluster_health import judge_health
 from states.watch.cluster_snapshot import ClusterSnapshot
 from tests.ctdb.facts_support import TEXT, A, B, seen
 from tests.support.stack_cluster import ONE, OTHER, SERVICE, goal_of, loaded, off, with_layer
+from tests.support.status_text import print_status_of
 
 NO_HELPER = FailedTrial("cannot take over the other node's clients", "ctdb_takeover_helper is missing", "install it")
 NO_MODULE = FailedTrial("lacks a kernel module", "gfs2.ko is missing", "install it", at_boot=True)
@@ -59,7 +59,7 @@ def promises(config, facts):
 
 def status(config, facts):
     out = io.StringIO()
-    print_cluster_state(config, facts, out, brief=True)
+    print_status_of(config, facts, out, brief=True)
     return out.getvalue()
 
 

@@ -13,7 +13,6 @@ from orchestrator.cli.status_report import status_to_json
 from orchestrator.config import load
 from orchestrator.drbd.definitions.parse_dump import parse_definitions
 from orchestrator.drbd.look import ExpectedResource
-from orchestrator.render import print_status_and_next_step
 from orchestrator.subjects.adoption.generate_config import SshDestination, config_from_surveys, render_minimal_toml
 from orchestrator.subjects.adoption.node_survey import NodeSurvey
 from states.model.facts import ClusterFacts, NodeFacts
@@ -22,6 +21,7 @@ from states.model.state_enums import Direction, Node
 from states.planning.next_step_advice import next_step
 from states.planning.plan import build_plan
 from states.rules.node_reachability import evidence_node_is_running
+from tests.support.status_text import print_status_of
 
 RECORDED = Path(__file__).parents[2] / "fixtures/captures/three-nodes"
 NAMES = ("linux-nas01", "linux-nas02", "linux-nas03")
@@ -91,7 +91,7 @@ def test_the_worst_link_is_the_state(state, worst, links):
     assert (found["state"], {one: states.count(one) for one in states}) == (worst, links)
     assert tuple(found["sides"]) == NAMES
     out = io.StringIO()
-    print_status_and_next_step(config, facts, out)
+    print_status_of(config, facts, out)
     assert all(name in out.getvalue() for name in NAMES)
     assert ("recover-splitbrain r0" in out.getvalue()) is (worst == "SplitBrain")
 

@@ -10,7 +10,7 @@ from fixtures.situations import WANTED
 from orchestrator.config.resource_on_node import VolumePlacement
 from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
 from orchestrator.drbd.look import ExpectedResource, refresh_resync_counters
-from orchestrator.render import unhealthy_volume_lines
+from orchestrator.render.status_lines import unhealthy_volume_lines
 from states.handshake import HandshakeVerdict
 from states.machines.resource import classify_pair, worst_pair
 from states.model.facts import ClusterFacts, NodeFacts

@@ -21,7 +21,7 @@ from states.model.facts import DrbdGeneration
 from states.model.state_enums import Layer
 from states.model.verify_record import parse_verify_record
 from tests.installation.kit_support import stored_files
-from tests.installation.reworded_support import with_plain_names
+from tests.installation.reworded_support import with_plain_names, without_words_on_loss
 from tests.support.released_commands import LATER, typed
 
 STORED = Path(__file__).parent / "released"
@@ -51,7 +51,9 @@ def test_the_journal_is_read_to_its_end(folder):
 def test_the_history_tells_the_same(folder):
     said = typed(folder, "history", "--offline", "--json", "--since", "2026-12-27", "--until", "2026-12-27 08:58")
     said = said.replace("at least ", "")  # two of its outages border on a time that no supervisor has watched
-    assert json.loads(said) == with_plain_names(json.loads((STORED / "history.json").read_text()))
+    assert json.loads(without_words_on_loss(said)) == with_plain_names(
+        json.loads((STORED / "history.json").read_text())
+    )
 
 
 def test_the_alarms_that_were_sent_are_remembered():

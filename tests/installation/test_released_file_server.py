@@ -40,7 +40,7 @@ from tests.installation.released_file_server_support import (
     keys_that_have_gone,
     released_output,
 )
-from tests.installation.reworded_support import with_plain_names
+from tests.installation.reworded_support import with_plain_names, without_words_on_loss
 from tests.project.json_documents import documents
 from tests.sim.service_support import OTHER, served
 from tests.support.released_commands import typed
@@ -76,7 +76,7 @@ def test_the_history_on_the_nodes_tells_the_same():
     texts = (files_of_node(node)["/var/lib/orchestrate/history/NASCluster.history"] for node in NODES)
     records = [record for text in texts for record in parse_history(text.encode())]
     found = history_to_json(history_from_records(records, then["since"], None, then["until"]))
-    now = json.loads(json.dumps({"cluster": "NASCluster", **found, "skipped": []}))
+    now = json.loads(without_words_on_loss(json.dumps({"cluster": "NASCluster", **found, "skipped": []})))
     assert not keys_that_have_gone("history", now)
     assert (now["incidents"], now["drills"]) == (then["incidents"], then["drills"])
 

@@ -10,7 +10,6 @@ import pytest
 from attrs import evolve
 
 from fixtures.sim.on_nodes.stack import on_nodes_config
-from orchestrator.render import print_cluster_state
 from orchestrator.subjects.rehearsal.node_calls import TrialRunner
 from orchestrator.subjects.rehearsal.record import format_record, parse_record, write_record
 from orchestrator.subjects.rehearsal.trials import Trial
@@ -30,6 +29,7 @@ from states.planning.repair.plan import RepairPolicies, SupervisorDecision
 from states.watch.alarm_timing import AlarmTimer, Moment
 from states.watch.cluster_health import HealthLevel, judge_health
 from tests.states.on_nodes_support import GOAL, ONE, OTHER, SERVING, changed, installed, lost, repaired, with_tickets
+from tests.support.status_text import print_status_of
 
 WHOLE = with_tickets(installed(SERVING))
 NO_UNIT = FailedTrial("cannot start smbd.service", "/usr/sbin/smbd is missing", "install it")
@@ -115,7 +115,7 @@ def test_status_names_the_cause_and_the_next_step():
 
 def test_status_also_names_what_the_serving_node_lacks():
     out = io.StringIO()
-    print_cluster_state(on_nodes_config(witness=False), having(ONE, rehearsal=Rehearsal(5, True, (NO_AGENT,))), out)
+    print_status_of(on_nodes_config(witness=False), having(ONE, rehearsal=Rehearsal(5, True, (NO_AGENT,))), out)
     assert NO_AGENT.said in out.getvalue()
 
 

@@ -63,6 +63,12 @@ def test_without_leave_to_stop_the_owner_is_told_to(ask, how):
     assert (alarm.severity.value, alarm.advice.command, is_tried) == ("critical", ("orchestrate", "down"), False)
 
 
+def test_a_battery_that_runs_out_on_mains_stops_the_pair_at_once(ask):
+    (alarm,), is_tried, _ = ask("OL DISCHRG LB", charge_percent=4, runtime_seconds=45)
+    assert (alarm.severity.value, is_tried) == ("critical", True)
+    assert not ask("OL DISCHRG LB", charge_percent=100, runtime_seconds=1800)[1]
+
+
 def test_a_stop_that_fails_is_told_with_its_cause(ask):
     (alarm,), _, _ = ask("OB LB")
     assert alarm.what == "the UPS is running out, and the pair could not be stopped"

@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager
 import anyio
 from attrs import define, evolve, field, frozen
 
+from fixtures.obedient.reader import faults_of
 from fixtures.obedient.terminal import Terminal
 from fixtures.sim.clock import sleep
 from fixtures.sim.layers.service.serving import ServiceStack, service_config, with_fencing
@@ -86,6 +87,7 @@ class Outputs:
         while self._is_followed:
             said = await self.terminal.type("-c", str(self.terminal.file), "status", "--json")
             status = json.loads(said.out)
+            assert not faults_of(status), status["verdict"]["text"]
             alarms = [(one["code"], one["advice"]) for one in status["alarms"] if one["severity"] != "notice"]
             remedies = {advice["task"]["kind"] for _, advice in alarms if advice and advice["task"]}
             self.competing += [remedies] if len(remedies) > 1 else []

@@ -17,7 +17,6 @@ from fixtures.sim.transport import SimTransport
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
 from orchestrator.probes.health import cluster_health
-from orchestrator.render import print_cluster_state
 from states.health.cluster_findings import collect_findings
 from states.health.take_over_readiness import lost_node_and_successor, take_over_to_promise
 from states.history.records import DeedKind
@@ -28,6 +27,7 @@ from states.planning.next_step_advice import next_step
 from states.planning.waiting_advice import FENCE_SECONDS
 from tests.sim.history_support import incidents, recording, words
 from tests.sim.service_support import served
+from tests.support.status_text import print_status_of
 
 ONE, OTHER = NAMES
 
@@ -38,7 +38,7 @@ async def look(scene):
 
 
 def status(scene, facts):
-    print_cluster_state(scene.world.config, facts, text := io.StringIO())
+    print_status_of(scene.world.config, facts, text := io.StringIO())
     return " ".join(text.getvalue().split())
 
 

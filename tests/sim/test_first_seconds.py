@@ -48,6 +48,32 @@ def test_a_cut_replication_cable_asks_for_nothing_until_a_node_has_gone_on(tmp_p
     on_pair(pair, tmp_path, act)
 
 
+@pytest.mark.parametrize("pair", FILE_SERVERS[1:])
+def test_a_node_that_loses_its_clients_network_is_not_to_be_fenced_by_hand(tmp_path, pair):
+    async def act(outputs):
+        async with outputs.followed():
+            outputs.scene.world.management(0, works=False)
+            outputs.scene.stack.alone = {0}
+            await sleep(70)
+        assert not [one for one in outputs.requests if " fence" in one.text or one.about == "outlook"]
+        assert outputs.scene.world.drbd.volumes[0].half(1).primary
+
+    on_pair(pair, tmp_path, act)
+
+
+@pytest.mark.parametrize("pair", FILE_SERVERS)
+def test_a_node_that_dies_after_its_ssh_is_not_to_be_fenced_by_hand(tmp_path, pair):
+    async def act(outputs):
+        async with outputs.followed():
+            outputs.scene.world.management(0, works=False)
+            await sleep(4)
+            outputs.scene.stack.cut(0)
+            await sleep(25)
+        assert not [one for one in outputs.requests if " fence" in one.text or one.about.startswith("refused")]
+
+    on_pair(pair, tmp_path, act)
+
+
 @pytest.mark.parametrize("pair", FILE_SERVERS[:3])
 def test_a_daemon_that_is_started_again_asks_for_nothing(tmp_path, pair):
     async def act(outputs):

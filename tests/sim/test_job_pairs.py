@@ -6,6 +6,7 @@ from unittest import mock
 import pytest
 from attrs import evolve
 
+from orchestrator.run import job as job_module
 from orchestrator.run.job import RunningJob
 from orchestrator.web.cluster_json import describe_jobs
 from states.model.job import JobKind
@@ -73,3 +74,31 @@ def test_a_job_keeps_away_just_the_commands_that_would_collide(tmp_path, layout,
 
     on_pair_with_programs(tmp_path, layout, act, supervised=job == "drill")
     assert refused == REFUSED[job]
+
+
+@both_layouts
+def test_the_slower_of_two_commands_that_begin_at_once_names_the_other(tmp_path, layout):
+    async def act(pair, programs):
+        await JOBS["version"].prepare(pair, programs)
+        take, read, visits = RunningJob.take, job_module.with_fresh_jobs, [JOBS["version"].words]
+
+        async def take_with_visit(running, row, node, work):
+            while visits:
+                with mock.patch.object(job_module, "with_fresh_jobs", look_too_early(running.facts)):
+                    said = await pair.type(*visits.pop(), code=75)
+                assert "wait for it to end" in said.err
+            return await take(running, row, node, work)
+
+        def look_too_early(before):
+            early = [before]
+
+            async def look(transport, facts):
+                return early.pop() if early else await read(transport, facts)
+
+            return look
+
+        with mock.patch.object(RunningJob, "take", take_with_visit):
+            await pair.type(*JOBS["version"].words)
+        assert not visits
+
+    on_pair_with_programs(tmp_path, layout, act)

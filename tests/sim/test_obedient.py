@@ -11,8 +11,7 @@ from fixtures.obedient import sources
 from fixtures.obedient.administrator import End
 from fixtures.obedient.starts import starts
 from orchestrator import advice_output
-from orchestrator.cli import status_report
-from states.health import boot_order
+from states.health import boot_order, verdict
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
 from states.planning import pair as planning
 
@@ -112,8 +111,8 @@ def test_a_finding_that_outlasts_its_advice_is_noticed(monkeypatch):
 
 def told_first(monkeypatch, *bad):
     """`status` gives this advice first, and its own afterwards."""
-    left, real = list(bad), status_report.next_step
-    monkeypatch.setattr(status_report, "next_step", lambda *seen: left.pop(0) if left else real(*seen))
+    left, real = list(bad), verdict.next_step
+    monkeypatch.setattr(verdict, "next_step", lambda *seen: left.pop(0) if left else real(*seen))
 
 
 @pytest.mark.parametrize(

@@ -141,7 +141,7 @@ def test_a_standby_without_its_disk(on_pair):
     async def act(pair):
         assert (await pair.terminal.type_on("linux-nas02", "drbdadm", "detach", "r0")).code == 0
         status = await pair.all_tell(("not-whole", "warning"))
-        assert ("Degraded" in status, "Diskless" in status, "Down" in status) == (True, True, False)
+        assert ("Diskless" in status, "Down" in status) == (True, False)
         moves = [one.to_json_dict() for one in pair.told.snapshots[-1].moves if one.machine == "r0"]
         assert [one["to"] for one in moves] == ["Primary", "Degraded"]
 

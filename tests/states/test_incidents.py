@@ -62,7 +62,7 @@ def test_a_night_is_told_in_sentences_whatever_the_order_of_its_records():
         "a was lost. Clients were not served for 3 min 30 s, until b took over. root@desk confirmed that a has no "
         "power. The supervisor on admin1 made b Primary of r0 and started the mount of files and the server "
         "program of files on b. "
-        "For 1 h, only b had the newest data."
+        "For 1 h, only b had the newest data. No confirmed write was lost."
     )
     assert "The supervisor started the mount of files and the server program of files on b." in [
         one.words for one in incident_events(incident)
@@ -190,7 +190,8 @@ def test_a_lost_node_is_an_outage_unless_it_is_found_serving():
     (incident,) = told(*watch("x", NOW - 5, (0, WELL), (100, LOST))).incidents
     assert (incident.ongoing, words(incident)) == (
         True,
-        "a was lost. Clients are not served. The copies cannot be compared.",
+        "a was lost. Clients are not served. The copies cannot be compared. Whether a write was lost is known when "
+        "both copies are the same again.",
     )
 
 

@@ -13,7 +13,6 @@ from attrs import evolve
 from fixtures.situations import HERE, ONE, OTHER, load, situations
 from orchestrator.advice_output import COMMANDS_WITH_CONFIG, add_config_flag_to_commands, advice_to_json
 from orchestrator.cli import COMMANDS, main, status_report
-from orchestrator.render import print_status_and_next_step
 from states.health.serving_summary import ServingState, summarize_serving
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.remedy import (
@@ -31,6 +30,7 @@ from states.model.supervisor_status import SupervisorIdentity
 from states.model.verify_record import VerifyResult
 from states.planning.next_step_advice import next_step
 from tests.support.stack_cluster import FENCED, PLAIN, SERVICE, facts_of, loaded
+from tests.support.status_text import print_status_of
 
 NOBODY = """
 [cluster]
@@ -63,7 +63,7 @@ def typed(*words):
 
 def drawn(config, facts):
     out = io.StringIO()
-    print_status_and_next_step(config, facts, out)
+    print_status_of(config, facts, out)
     return out.getvalue()
 
 

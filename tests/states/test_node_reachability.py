@@ -51,10 +51,11 @@ def test_nobody_is_told_to_type_what_the_configuration_refuses(
     assert seen is not None
     assert [word for word in says if word not in seen.remedy] == []
     assert [word for word in never if word in seen.remedy or word in alarm.remedy] == []
-    assert (
-        alarm.advice.command[1:]
-        == {"agent": ("fence", OTHER), "manual": ("fence-ack", OTHER), "none": ("up",)}[fencing]
-    )
+    assert (alarm.advice.otherwise or alarm.advice).command[1:] == {
+        "agent": ("fence", OTHER),
+        "manual": ("fence-ack", OTHER),
+        "none": ("up",),
+    }[fencing]
 
 
 @pytest.mark.parametrize("fencing", ["agent", "manual", "none"])

@@ -9,7 +9,6 @@ from fixtures.situations import HERE, ONE, OTHER, load, situations
 from orchestrator.cli.overview import row_from_facts
 from orchestrator.cli.status_plugin import cluster_plugin_line
 from orchestrator.cli.status_report import status_to_json
-from orchestrator.render import print_cluster_state
 from orchestrator.supervisor.listeners.first_seen_times import FirstSeenTimes
 from orchestrator.supervisor.listeners.metrics import PublishedSnapshot
 from orchestrator.web.cluster_json import cluster_page_sections
@@ -24,6 +23,7 @@ from states.watch.cluster_condition import condition_of
 from states.watch.cluster_snapshot import ClusterSnapshot
 from states.watch.dns_node_choice import LoadLimits, choose_nodes_to_publish
 from tests.states.outputs_support import config_with, plain_goal
+from tests.support.status_text import print_status_of
 
 
 def agreed_nodes(goal, facts):
@@ -106,7 +106,7 @@ def test_in_every_situation(case):
 @pytest.mark.parametrize("case", one_served_situation_of_each_shape(), ids=lambda case: case.name)
 def test_after_each_single_fault(case):
     goal, text = plain_goal(case), io.StringIO()
-    print_cluster_state(config_with(goal, case.facts), case.facts, text)
+    print_status_of(config_with(goal, case.facts), case.facts, text)
     assert all(name in text.getvalue().splitlines()[0] for name in agreed_nodes(goal, case.facts))
     assert len({frozenset(agreed_nodes(goal, facts)) for facts in with_one_fault(case.facts)}) > 1
 

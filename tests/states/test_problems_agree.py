@@ -8,6 +8,7 @@ from contextlib import redirect_stdout
 import pytest
 from attrs import evolve
 
+from fixtures.obedient.reader import faults_of
 from fixtures.situations import HERE, OTHER, load, situations
 from orchestrator.cli.check import findings_of_check
 from orchestrator.cli.overview import row_from_facts
@@ -57,9 +58,9 @@ def raised_when_it_lasts(goal, facts, probed):
     return tuple(raised.values())
 
 
-def status_text(config, facts, probed=()):
+def status_text(config, facts, probed=(), *, layers=False):
     with redirect_stdout(io.StringIO()) as out:
-        print_status(config, facts, {}, (), probed)
+        print_status(config, facts, {}, (), probed, layers=layers)
     return out.getvalue()
 
 
@@ -76,7 +77,8 @@ def agreed_codes(goal, facts, probed):
 
     status = status_to_json(config, facts, {}, (), probed)
     assert {(f"{one['code']}:{one['about']}", one["severity"]) for one in status["alarms"]} == wanted
-    text = status_text(config, facts, probed)
+    assert not faults_of(status), status["verdict"]["text"]
+    text = status_text(config, facts, probed, layers=True)
     assert all(one.headline in text for one in raised if one.severity is not Severity.NOTICE)
 
     row = row_from_facts(config, facts, probed=probed)
@@ -163,7 +165,8 @@ def test_the_alarms_of_a_node_that_is_off_advise_the_same():
     for situation in situations():
         found = {one.code: one for one in Assessment(plain_goal(situation), situation.facts).problems}
         if {"node-off", "degraded"} <= found.keys() and len(situation.facts.nodes) == 2:
-            assert "the other node continues" in found["node-off"].what
+            is_served = bool(Assessment(plain_goal(situation), situation.facts).serving.nodes)
+            assert ("the other node continues" in found["node-off"].what) == is_served, situation.name
             assert "switch the other node on" not in str(found["degraded"].advice), situation.name
             compared += found["node-off"].advice == found["degraded"].advice
     assert compared

@@ -28,9 +28,11 @@ PROMOTE = ("drbdadm", "primary", "r0")
 
 
 def test_a_copy_that_was_not_connected_since_its_start_may_be_old():
-    advice = first_manual_promote_advice(goal(), BOOTED, OTHER)
+    safe = first_manual_promote_advice(goal(), BOOTED, OTHER)
+    advice = safe.otherwise
+    assert (safe.command[1:], safe.first.kind, safe.cost) == (("up",), ManualTaskKind.SWITCH_ON, "")
     assert (advice.command, advice.machine, advice.first.kind) == (PROMOTE, ONE, ManualTaskKind.DECIDE)
-    assert f"{OTHER} may have newer data" in advice.first.words
+    assert f"If {OTHER} wrote later" in advice.cost
     assert "split brain" in advice.cost
     assert "discard" not in advice.cost
 
@@ -39,7 +41,7 @@ def test_a_copy_that_was_not_connected_since_its_start_may_be_old():
 def test_a_policy_that_would_discard_the_newer_data_is_named(seen):
     advice = first_manual_promote_advice(
         goal(), changed(seen, {"running": (("after-sb-1pri", "discard-secondary"),)}), OTHER
-    )
+    ).otherwise
     assert "after-sb-1pri discard-secondary" in advice.cost
     assert f"`drbdadm disconnect r0` on {ONE}" in advice.cost
 

@@ -13,7 +13,6 @@ from orchestrator.config import Config
 from orchestrator.drbd.events2 import apply_drbd_event, parse_events2_line
 from orchestrator.drbd.files import render_resource_file
 from orchestrator.drbd.lost_bitmap import kib_lost_from_bitmap
-from orchestrator.render import print_status_and_next_step
 from states.diagnosis import diagnose
 from states.machines.resource import classify_pair, worst_pair
 from states.model.connection_log import ConnectionLog
@@ -25,6 +24,7 @@ from states.model.step_kinds import Action
 from states.planning.plan import build_plan
 from states.subjects.quorum.table import TIE, UNTIE
 from tests.states.tie_breaker_support import NAMES, ONE, OTHER, THIRD, config, says, seen, steps
+from tests.support.status_text import print_status_of
 
 __all__ = ["config"]  # fixtures
 
@@ -184,7 +184,7 @@ def test_it_is_waited_for_until_it_is_connected(config: Config) -> None:
 def test_status_tells_who_has_quorum(config: Config) -> None:
     facts = seen(config, "07-primary-nas01-cut-nas02-promoted")
     out = io.StringIO()
-    print_status_and_next_step(config, facts, out)
+    print_status_of(config, facts, out)
     assert "linux-nas01 has no quorum" in out.getvalue()
     assert "tie-breaker" in out.getvalue()
     found = status_to_json(config, facts, {})

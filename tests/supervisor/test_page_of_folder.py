@@ -26,3 +26,17 @@ def test_a_typo_in_the_file_with_the_password_closes_the_page(tmp_path):
     broken.write_text('[supervise.page]\ntokenfile = "token"\n')
     with pytest.raises(OSError, match="0 characters"):
         PageAccessGuard.from_config(config_of_page([plain], [broken])).read_password()
+
+
+def test_two_different_passwords_close_the_page(tmp_path):
+    plain = loaded(tmp_path)
+    configs = [
+        evolve(plain, path=tmp_path / f"{one}.toml", supervise=evolve(plain.supervise, page=PageSection(one)))
+        for one in "ab"
+    ]
+    for name in "ab":
+        (tmp_path / name).write_text("the-same-long-password\n")
+    assert PageAccessGuard.from_config(config_of_page(configs)).read_password()
+    (tmp_path / "b").write_text("another-long-password\n")
+    with pytest.raises(OSError, match="0 characters"):
+        PageAccessGuard.from_config(config_of_page(configs)).read_password()

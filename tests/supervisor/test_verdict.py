@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from orchestrator.node.verdict import StatusTexts, Verdict, parse_verdict
+from orchestrator.node.verdict import PublishedVerdict, StatusTexts, parse_verdict
 from orchestrator.text.read_shell_scripts import read_scripts
 
 TEXTS = StatusTexts((("Files are served by büro1 \\n $HOME.", "bold"),), "DRBD OK")
@@ -17,7 +17,9 @@ def supervisor(tmp_path):
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
         (tmp_path / "lease").touch()
         os.utime(tmp_path / "lease", (1000, 1000))
-        (tmp_path / "verdict").write_text(f"{process.pid} {Verdict('release', 'seen', 0.0, TEXTS, 0).to_json()}\n")
+        (tmp_path / "verdict").write_text(
+            f"{process.pid} {PublishedVerdict('release', 'seen', 0.0, TEXTS, 0).to_json()}\n"
+        )
         os.utime(tmp_path / "verdict", (2000, 2000))
         yield process
         process.kill()

@@ -6,6 +6,7 @@ import pytest
 from attrs import evolve
 
 from fixtures.situations import NAMES, WANTED, pair
+from states.model.facts import NodeFacts
 from states.model.problem import Severity
 from states.subjects.versions.layout import (
     LEAST_DISK_KIB,
@@ -257,6 +258,11 @@ def test_a_node_without_room_or_guard_is_left_out_and_stopped_writes_refuse():
     assert "writes are stopped" in chosen(report(), report(OTHER, stopped_by=OTHER)).evidence
     assert "no thin pool" in chosen(report(), GuardReport(OTHER)).evidence
     assert "guard does not run" in chosen().evidence
+
+
+def test_a_node_that_does_not_answer_is_no_lack_of_room():
+    facts = pair().with_node(NodeFacts(OTHER))
+    assert nodes_for_version(facts, WANTED, {}).rule == "unknown-is-not-down"
 
 
 def test_trimming_waits_for_both_nodes_and_something_to_gain():

@@ -163,7 +163,7 @@ def _lines_of(found: Sequence[Findings], counts: Counter[str], *, everything: bo
         for one in listed:
             yield printable(f"  {one.path}  {f'->  {one.new_name}' if one.new_name else f'({one.detail})'}")
         if more := counts[kind] - len(listed):
-            yield f"  and {more:,} more" + (", which --all lists" if len(listed) < len(files) else "")
+            yield f"  and {more:,} more" + (", which `check-files --all` lists" if len(listed) < len(files) else "")
         yield ""
     at = next((f" in the version of {format_time(one.tree.at)}" for one in found if one.tree.at), "")
     yield f"Checked {_count(sum(one.seen for one in found))}{at}.{'' if counts else ' Nothing is wrong.'}"

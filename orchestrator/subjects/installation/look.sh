@@ -9,6 +9,7 @@ look_installation() { # $on_nodes: cluster.toml asks for a supervisor on the nod
 		[ ! -r $ON_NODE/$part ] || { printf '%s ' $part; if has_files $part; then first $ON_NODE/$part; else echo; fi; }
 	done
 	[ ! -r $REHEARSAL_FILE ] || { printf 'rehearsal '; first $REHEARSAL_FILE || echo; }
+	[ ! -r $LIFETIME_FILE ] || { printf 'lifetime '; first $LIFETIME_FILE || echo; }
 	if [ -r $ON_NODE/armed ]; then
 		printf 'armed '
 		if [ -d /run/orchestrate-hand-over ] && [ -s $ON_NODE/hand-over ] && starts_at_boot orchestrate-hand-over; then first $ON_NODE/armed; else echo off; fi

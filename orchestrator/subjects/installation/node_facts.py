@@ -19,6 +19,7 @@ from orchestrator.subjects.rehearsal.record import parse_record
 from orchestrator.text.output_sections import OutputSections, parse_seconds
 from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.installation import Installation, Installed, NodeLogin, NodePlatform, RebootNote
+from states.model.lifetime import Lifetime
 
 LOOK_SCRIPT = read_scripts("subjects/installation/look.sh")
 
@@ -80,7 +81,7 @@ def installation_facts(sections: OutputSections, expected: ExpectedInstallation 
     found = _add_platform_and_losses(found, said, expected) if on_nodes else found
     found = evolve(found, needs_account=on_nodes and _needs_account(config, said.get("account", "")))
     found = evolve(found, settings_digest=said.get("settings", ""), program_digest=said.get("program", ""))
-    found = evolve(found, supervisor_pid=said.get("runs", ""))
+    found = evolve(found, supervisor_pid=said.get("runs", ""), lifetime=Lifetime.parse(said.get("lifetime", "")))
     # the program of an earlier release makes none
     if config.supervise.rehearses and stores and ("rehearsal" in said or found.program is Installed.SAME):
         found = evolve(found, rehearsal=parse_record(said.get("rehearsal", ""), sections.ended))

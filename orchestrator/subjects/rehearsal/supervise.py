@@ -15,6 +15,7 @@ from attrs import Factory, define, frozen
 
 from orchestrator.backoff import backoff_seconds
 from orchestrator.config import Config
+from orchestrator.durable_files import write_atomically
 from orchestrator.node.lease import is_supervisor_holder
 from orchestrator.subjects.rehearsal.dependencies import BEGAN, ENDED, DependencyComparer, find_changed_units
 from orchestrator.subjects.rehearsal.marker import MarkerComparer, old_copy_failure
@@ -26,7 +27,9 @@ from orchestrator.supervisor.system_disk import keep_reserve
 from orchestrator.text.node_records import RECORD_PATHS
 from orchestrator.transport import Transport
 from states.diagnosis.take_over_doubts import rehearsal_of
+from states.health.data_safety import CopiesState
 from states.model.installation import FailedTrial
+from states.model.lifetime import Lifetime, next_lifetime
 from states.model.state_enums import DiskState, Role
 from states.watch.cluster_snapshot import ClusterSnapshot
 
@@ -67,6 +70,7 @@ class Rehearser:
     record: Path = Path(RECORD_PATHS["REHEARSAL_FILE"])
     request: Path = Path(RECORD_PATHS["REHEARSAL_WANTED_FILE"])
     changes: SystemChanges = Factory(SystemChanges)
+    lifetime: Path = Path(RECORD_PATHS["LIFETIME_FILE"])
     _inputs: dict[Trial | str, tuple[object, ...]] = Factory(dict)
     """As they were before the last run of each trial, and before the last comparison for each service."""
     _comparers: dict[str, DependencyComparer] = Factory(dict)
@@ -95,6 +99,8 @@ class Rehearser:
         try:
             async with anyio.create_task_group() as group:
                 group.start_soon(self._renew_forever)
+                if self.runner.config.has_gfs2:
+                    group.start_soon(self._count_lifetime_forever)
                 for name in self.runner.config.service:
                     group.start_soon(self._compare_markers_forever, name)
                 while True:
@@ -252,6 +258,22 @@ class Rehearser:
                 if old is not None and self._stands_by_up_to_date(resource):
                     self._old_copies = self._old_copies | {resource} if old else self._old_copies - {resource}
                     self._publish()
+
+    async def _count_lifetime_forever(self) -> None:
+        """Two Primaries both write, so no marker would stay as it was. A record in memory would go back at a boot."""
+        while True:
+            await anyio.sleep(RENEW_SECONDS)
+            if (snapshot := self.latest()) is not None:
+                with self._logging_os_errors():
+                    await anyio.to_thread.run_sync(self._count_lifetime, snapshot)
+
+    def _count_lifetime(self, snapshot: ClusterSnapshot) -> None:
+        own = Lifetime.parse(self.lifetime.read_text()) if self.lifetime.exists() else None
+        installed = snapshot.facts.node(self.peer).installation
+        is_in_sync = installed is not None and snapshot.health.data.copies is CopiesState.EQUAL
+        line = next_lifetime(own, installed.lifetime if installed else None, is_in_sync=is_in_sync)
+        if line is not None and not Path(RECORD_PATHS["IN_MEMORY_DIR"]).exists():
+            write_atomically(self.lifetime, f"{line}\n".encode())
 
     def _stands_by_up_to_date(self, resource: str) -> bool:
         """Whether the peer is Primary, DRBD reports both disks as UpToDate, and no step may want to unmount."""

@@ -11,7 +11,7 @@ from orchestrator.subjects.speed.measure import Measurement
 from states.health.resync_summary import running_resyncs
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Direction
-from states.subjects.speed.limits import Limit, Load, Verdict, describe_cache, judge, ms_with_cache
+from states.subjects.speed.limits import Limit, Load, SpeedLimit, describe_cache, judge, ms_with_cache
 
 
 @frozen
@@ -23,7 +23,7 @@ class SpeedReport:
     shares_need_sync: bool
     cache_flush_ms: dict[str, float] = Factory(dict)
 
-    def _verdict(self, load: Load) -> Verdict:
+    def _verdict(self, load: Load) -> SpeedLimit:
         return judge(load, is_mounted_sync="sync" in self.found.mount.options, shares_need_sync=self.shares_need_sync)
 
     def lines(self) -> Iterator[str]:
@@ -56,7 +56,7 @@ class SpeedReport:
         return {"mount": self.path, "node": self.found.node, "round_trip_ms": self.found.mount.round_trip_ms, **judged}
 
 
-def _limit_line(verdict: Verdict) -> str:
+def _limit_line(verdict: SpeedLimit) -> str:
     limit = "not known" if verdict.limit is Limit.UNKNOWN else f"the {verdict.limit}"
     return f"    The limit is {limit}: {verdict.seen}."
 

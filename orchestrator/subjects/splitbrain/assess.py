@@ -100,6 +100,7 @@ def assessment_as_json(found: SplitBrainAssessment) -> dict[str, Any]:
         "split_brain": found.split if found.known else None,
         "why": found.why,
         "token": found.token,
+        "shown": found.token_with_amounts,
         "common_ancestor": found.ancestor,
         "left_alone": found.alone,
         "harmless_victim": found.harmless,

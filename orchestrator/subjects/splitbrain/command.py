@@ -39,6 +39,7 @@ from orchestrator.subjects.splitbrain.carry_out import (
 )
 from orchestrator.subjects.splitbrain.discard_consent import refuse_if_split_unknown, withdraw_victim
 from orchestrator.subjects.splitbrain.file_changes import FileReport
+from orchestrator.subjects.splitbrain.losses import path_for_users
 from orchestrator.subjects.splitbrain.print_file_report import print_file_table
 from orchestrator.subjects.splitbrain.print_plan import describe_served, print_split_brain_assessment
 from orchestrator.subjects.splitbrain.recover import RecoveryRequest, list_differing_files, recover
@@ -240,6 +241,7 @@ def _show_and_record_assessments(
                     "kind": "assessed",
                     "resource": one.resource,
                     "token": one.token,
+                    "shown": one.token_with_amounts,
                     "split": one.split,
                     "third": one.third,
                 }
@@ -253,14 +255,14 @@ def _show_and_record_assessments(
     else:
         for one in found:
             served = {side.node: describe_served(config, goal, facts, one.resource, side.node) for side in one.sides}
-            print_split_brain_assessment(one, sys.stdout, served)
+            print_split_brain_assessment(one, sys.stdout, served, files.get(one.token))
             _, said, type_next = diagnose_without_evidence(
                 worst_pair(facts, config.wanted_resource_state(one.resource), RunLedger()), facts
             )
             if not one.split and str(type_next):
                 click.echo(f"{said}\n    type next: {type_next}")
             if one.token in files:
-                print_file_table(files[one.token], sys.stdout)
+                print_file_table(files[one.token], sys.stdout, name=partial(path_for_users, config, one.resource))
             _print_rooms(rooms[one.token], saving.folder)
     if any(one.split for one in found):
         return 10

@@ -189,9 +189,10 @@ async def _compare_both_sides(
         )
         dirty = mine, theirs
     # takes seconds where there are many files, and the lease has to be renewed
-    return await to_thread.run_sync(
+    report = await to_thread.run_sync(
         partial(_build_file_report, victim, survivor, dirty, (mine, theirs), tuple(notes), exact=exact)
     )
+    return report if is_counted else report.without_claims_of_both()
 
 
 async def with_user_names(remote: NodeScriptRunner, report: FileReport) -> FileReport:

@@ -148,7 +148,11 @@ def _refuse_unless_plan_seen(each: SplitBrainAssessment, said: OperatorChoice) -
                 f"look at `{again}`, then type the same command again",
             )
         )
-    if last != each.token:
+    if grown := each.growth_since(last, said.victim or "") if last.startswith(each.token) else "":
+        raise RefusedError(
+            Refused("no-discard-without-consent", f"recover {each.resource}", grown, f"look again: `{again}`")
+        )
+    if last.partition("-")[0] != each.token:
         now = "; ".join(f"{side.node} {side.identifiers}" for side in each.sides)
         raise RefusedError(
             Refused(

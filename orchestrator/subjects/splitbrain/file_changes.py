@@ -104,6 +104,17 @@ class FileReport:
         changes = tuple(evolve(one, on_victim=one.on_survivor, on_survivor=one.on_victim) for one in self.changes)
         return evolve(self, victim=node, survivor=self.victim, changes=changes)
 
+    def without_claims_of_both(self) -> FileReport:
+        """If the time of the parting was only estimated, the older of two files may be from before it."""
+
+        def by_time(one: FileChange) -> FileChange:
+            if one.change is not FileChangeKind.BOTH or one.on_victim is None or one.on_survivor is None:
+                return one
+            later = self.victim if one.on_victim.ctime > one.on_survivor.ctime else self.survivor
+            return evolve(one, change=FileChangeKind.DIFFERS, node=later)
+
+        return evolve(self, changes=tuple(map(by_time, self.changes)))
+
     def changes_of_kind(self, change: FileChangeKind, node: str = "") -> tuple[FileChange, ...]:
         """Those of one class, on one side if `node` is given."""
         return tuple(one for one in self.changes if one.change is change and node in ("", one.node))

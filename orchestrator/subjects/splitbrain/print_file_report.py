@@ -35,9 +35,15 @@ CHANGE_LEGEND = {
 }
 
 
-def print_file_table(report: FileReport, stream: TextIO, most: int = 40) -> None:
+def _below_volume(volume: str, path: str) -> str:
+    return "/".join(filter(None, (volume, path)))
+
+
+def print_file_table(
+    report: FileReport, stream: TextIO, most: int = 40, name: Callable[[str, str], str] = _below_volume
+) -> None:
     """Print the report; of each class at most `most` names, folders last. It is shown before the victim is chosen, so
-    it treats both nodes alike."""
+    it treats both nodes alike. `name`: gets a volume and a path in it, and returns the path to show."""
     out = make_console(stream)
     listed = _changes_of_users(report.changes)
     table = Table(title="files that differ", title_justify="left")
@@ -54,7 +60,7 @@ def print_file_table(report: FileReport, stream: TextIO, most: int = 40) -> None
                 table.add_row(
                     Text(change.value, style),
                     node or "both",
-                    Text(_printable_path(one)),
+                    Text(_printable_path(one, name)),
                     *map(Text, _stat_cells_of_both_sides(one, report.user_names)),
                 )
             if len(found) > most:
@@ -104,9 +110,9 @@ def _print_remarks(report: FileReport, out: Console) -> None:
         out.print(f"note: {note}", style="yellow")
 
 
-def _printable_path(one: FileChange) -> str:
+def _printable_path(one: FileChange, name: Callable[[str, str], str]) -> str:
     """Return a file's path on one line, with unprintable characters escaped."""
-    path = "/".join(part for part in (one.volume, one.path) if part) + ("/" if one.file_type == "d" else "")
+    path = name(one.volume, one.path) + ("/" if one.file_type == "d" else "")
     shown = f"{path} (there: {one.was})" if one.was else path or "/"
     return "".join(letter if letter.isprintable() else letter.encode("unicode_escape").decode() for letter in shown)
 

@@ -9,6 +9,8 @@ from rich.table import Table
 
 from orchestrator.config import Config
 from orchestrator.render import WIDE_TERMINAL_COLUMNS, make_console, print_wrapped
+from orchestrator.subjects.splitbrain.file_changes import FileReport
+from orchestrator.subjects.splitbrain.losses import loss_of
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
 from states.model.layer_names import plain_name
@@ -21,14 +23,16 @@ UNRELATED_NOTE = (
     "The victim's whole disk is overwritten."
 )
 LOST_COUNT_NOTE = (
-    "DRBD no longer knows when the nodes parted, so its amounts may be too low. The files are compared instead, and "
+    "DRBD no longer knows when the nodes parted, so it cannot count their changes. The files are compared instead, and "
     "the victim gets a copy of the whole disk."
 )
 
 
-def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO, served: Mapping[str, str]) -> None:
-    """Print what happened, each choice with what it would lose, and what to type. `served`: what clients get from each
-    node."""
+def print_split_brain_assessment(
+    found: SplitBrainAssessment, stream: TextIO, served: Mapping[str, str], files: FileReport | None = None
+) -> None:
+    """Print each choice with what it would lose and what to type, and then both sides. `served`: what clients get from
+    each node."""
     out = make_console(stream)
     if not found.known:
         print_wrapped(out, f"{found.resource}: whether it is split brain is not known: {found.why}", "yellow")
@@ -47,15 +51,20 @@ def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO, se
         print_wrapped(out, UNRELATED_NOTE, "yellow")
     elif not found.ancestor:
         print_wrapped(out, LOST_COUNT_NOTE, "yellow")
+    _print_what_stays_unrepaired(found, stream)
+    _print_choices(found, files, stream)
     table = Table(padding=(0, 1 if out.width >= WIDE_TERMINAL_COLUMNS else 0))
     for heading in ("node", "role", "disk", "connection", "changed since", "serves"):
         table.add_column(heading, overflow="fold")  # a node's name has to be whole: it is typed next
     for side in found.sides:
-        changed = _format_changed_size(side.changed, side.crash_overcount_note)
+        changed = _format_changed_size(side.changed, side.crash_overcount_note) if found.ancestor else "not counted"
         table.add_row(side.node, side.role, side.disk, side.connection, changed, served[side.node] or "-")
     out.print(table)
     _print_changes_per_volume(found, stream)
-    _print_what_stays_unrepaired(found, stream)
+
+
+def _print_choices(found: SplitBrainAssessment, files: FileReport | None, stream: TextIO) -> None:
+    out = make_console(stream)
     if found.agreed is not None:
         print_wrapped(
             out,
@@ -79,7 +88,7 @@ def print_split_brain_assessment(found: SplitBrainAssessment, stream: TextIO, se
             f"Clients stay connected if {idle[0]} is the victim.",
         )
     for choice in found.choices:
-        _print_victim_option(found, choice, stream)
+        _print_victim_option(found, choice, files, stream)
     print_wrapped(out, "Afterwards, `orchestrate splitbrain put-back` puts the victim's saved files beside the others.")
 
 
@@ -137,27 +146,35 @@ def _print_changes_per_volume(found: SplitBrainAssessment, stream: TextIO) -> No
     make_console(stream).print(table)
 
 
-def _print_victim_option(found: SplitBrainAssessment, choice: VictimOption, stream: TextIO) -> None:
+def _print_victim_option(
+    found: SplitBrainAssessment, choice: VictimOption, files: FileReport | None, stream: TextIO
+) -> None:
     """Print what one choice of victim would lose, and the command for it."""
     out = make_console(stream)
+    said = f"If {choice.victim} is the victim, {_describe_loss(found, choice, files)}."
     if choice.refusal is not None and not choice.needs_manual_power_cycle:
+        if files is not None and files.changes:
+            print_wrapped(out, said, "bold")
         print_wrapped(out, f"{choice.victim} cannot be the victim: {choice.refusal}", "yellow")
         return
     if choice.hangs:
         print_wrapped(out, _power_cycle_hint(choice), "yellow")
-    remark = next(side.crash_overcount_note for side in found.sides if side.node == choice.victim)
-    lost = (
-        "it has no changes to lose"
-        if choice.loses == 0
-        else "it loses its changes, which are saved first"
-        + (
-            ". Their amount is known when its disk is up" * found.ancestor
-            if choice.loses is None
-            else f" (at most {format_size(choice.loses)}{remark})"
-        )
-    )
-    print_wrapped(out, f"If {choice.victim} is the victim, {lost}. To choose it, type:", "bold")
+    print_wrapped(out, f"{said} To choose it, type:", "bold")
     print_wrapped(out, f"    {found.command_for_choice(choice)}")
+
+
+def _describe_loss(found: SplitBrainAssessment, choice: VictimOption, files: FileReport | None) -> str:
+    side = next(side for side in found.sides if side.node == choice.victim)
+    if choice.loses == 0:
+        return "it has no changes to lose"
+    if files is not None and files.changes and not files.unmapped:
+        so_far = "so far " * (side.role == Role.PRIMARY.value)
+        return f"{so_far}{loss_of(files, choice.victim).words}. Its changes are saved first"
+    if choice.loses is not None:
+        amount = f" (at most {format_size(choice.loses)}{side.crash_overcount_note})"
+    else:
+        amount = ". Their amount is known when its disk is up" * (found.ancestor and side.changed is None)
+    return f"it loses its changes, which are saved first{amount}"
 
 
 def _power_cycle_hint(choice: VictimOption) -> str:

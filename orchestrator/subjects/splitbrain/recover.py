@@ -59,7 +59,8 @@ def recover(typed: Invocation, request: RecoveryRequest, look: Look) -> tuple[Re
 
     def assess(whole: Goal, facts: ClusterFacts) -> tuple[Goal, tuple[SplitBrainAssessment, ...]]:
         fenceable = config.nodes_with_fence_agent
-        return assess_chosen_pair(whole, facts, request.resources, fenceable, request.victim, request.shown)
+        token = request.shown and request.shown.partition("-")[0]
+        return assess_chosen_pair(whole, facts, request.resources, fenceable, request.victim, token)
 
     whole, facts = look()
     goal, found = assess(whole, facts)
@@ -118,7 +119,7 @@ def _last_shown_consent_tokens(journal: Journal, found: tuple[SplitBrainAssessme
     """The token that --plan showed last on this machine, for each resource and its two nodes."""
     thirds = {one.resource: one.third for one in found}
     return {
-        record["resource"]: record["token"]
+        record["resource"]: str(record.get("shown", record["token"]))
         for record in journal.past
         if record["kind"] == "assessed" and record.get("third", "") == thirds.get(record["resource"], "")
     }

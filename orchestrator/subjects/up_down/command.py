@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
 from pathlib import Path
@@ -14,7 +14,7 @@ import anyio
 import click
 from attrs import asdict, frozen
 
-from orchestrator.advice_output import advice_to_json
+from orchestrator.advice_output import add_current_config_flag, advice_to_json
 from orchestrator.cli import completers
 from orchestrator.cli.busy_notice import run_with_busy_notice
 from orchestrator.cli.common import (
@@ -27,13 +27,14 @@ from orchestrator.cli.common import (
 )
 from orchestrator.cli.invocation import open_invocation
 from orchestrator.config import Config
+from orchestrator.probes.health import verdict_of
 from orchestrator.probes.set_up import close_config_with_passwords
 from orchestrator.render import (
     make_console,
     print_changes,
-    print_status_and_next_step,
     print_wrapped,
 )
+from orchestrator.render.status import advice_lines, print_lines, screen_lines
 from orchestrator.run.progress_listener import RunOutcome
 from orchestrator.subjects.installation.in_force import REPLACE_FLAG
 from orchestrator.subjects.shares.addresses import dns_records
@@ -160,7 +161,7 @@ def _print_changes(config: Config, outcome: RunOutcome, changes: Sequence[Change
     goal, facts = config.build_goal(Direction.UP), outcome.facts
     is_served = summarize_serving(goal, facts).answer is ServingState.YES
     if tasks or not is_served or next_step(goal, facts) or _has_problems(facts):
-        print_status_and_next_step(config, facts, sys.stdout, only_wrong=bool(config.above_drbd), between=tasks)
+        _print_verdict(config, facts, tasks, only_wrong=True)
 
 
 def _has_problems(facts: ClusterFacts) -> bool:
@@ -179,9 +180,9 @@ class _OwnerAtTerminal:
     def accepts_old_data(self, refused: Refused) -> bool:
         """Raises UserDeclinedError if the answer is no."""
         if self.may_ask:
-            advice = refused.advice
-            safe = f"\n{advice.first.words[0].upper()}{advice.first.words[1:]}." if advice.first is not None else ""
-            print_wrapped(make_console(sys.stderr), f"{refused.evidence}.\n{advice.cost}.{safe}")
+            advice, risky = refused.advice, refused.advice.otherwise or refused.advice
+            safe = f"\nThe safe choice: {advice.first.words}." if advice.first is not None else ""
+            print_wrapped(make_console(sys.stderr), f"{refused.evidence}.\n{risky.cost}.{safe}")
             confirm_or_abort("Serve from this copy anyway?")
         return self.may_ask
 
@@ -217,18 +218,25 @@ class _OwnerAtTerminal:
 @click.option(
     "--degraded", is_flag=True, help="Continue without a node that is known to be off. See `fence` and `fence-ack`."
 )
+@click.option("-y", YES_FLAG, is_flag=True, help="With --node: do not ask if the other node cannot serve.")
 @click.option("--json", "as_json", is_flag=True, help="Print the outcome as JSON.")
 @click.option("-q", "--quiet", is_flag=True, help="Print errors only.")
 @verbose_option
 @click.pass_obj
-def down(obj: dict[str, Path | None], only: str | None, degraded: bool, as_json: bool, quiet: bool) -> int:
+def down(obj: dict[str, Path | None], only: str | None, degraded: bool, yes: bool, as_json: bool, quiet: bool) -> int:
     """Stop everything on both nodes, in the right order: the shares first, DRBD last. Your data stay as they are.
 
     What `down` has stopped stays down until `orchestrate up`, even under a supervisor."""
     config = read_config(obj)
     node = require_known_node(config, only) if only else None
+
+    def confirm() -> None:
+        """A script may be switching the node off for a reason, so only a person is asked."""
+        if sys.stdin.isatty() and not (yes or as_json or quiet):
+            confirm_or_abort(f"Stop {node} anyway? Clients then wait until you type `orchestrate up`.")
+
     with open_invocation(obj, config, quiet=quiet) as typed:
-        outcome = anyio.run(partial(take_down, typed, node, degraded=degraded))
+        outcome = anyio.run(partial(take_down, typed, node, degraded=degraded, confirm=confirm))
     print_run_outcome(config, *outcome, as_json=as_json, quiet=quiet)
     return 0
 
@@ -281,9 +289,13 @@ def print_run_outcome(
         return
     if not sent and not copying and not _has_problems(facts):
         click.echo(f"Nothing to do: everything {'runs' if reached.warnings else 'is as it should be'}.")
-    brief = bool(config.service or config.samba.addresses)
-    has_stack = bool(config.above_drbd) and not config.cluster.uses_cman
-    only_wrong = has_stack and not introduction.is_first
-    print_status_and_next_step(
-        config, facts, sys.stdout, brief=brief, only_wrong=only_wrong, between=introduction.lines
-    )
+    _print_verdict(config, facts, introduction.lines, only_wrong=bool(config.above_drbd) and not introduction.is_first)
+
+
+def _print_verdict(config: Config, facts: ClusterFacts, between: Iterable[str], *, only_wrong: bool) -> None:
+    """`between`: lines that come before the next step."""
+    verdict = verdict_of(config, facts)
+    lines = screen_lines(config, facts, verdict, standing=None if only_wrong else ())
+    print_lines(lines[: len(lines) - len(advice_lines(verdict))], sys.stdout)
+    sys.stdout.writelines(f"{add_current_config_flag(line)}\n" for line in between)
+    print_lines(advice_lines(verdict), sys.stdout)

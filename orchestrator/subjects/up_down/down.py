@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import anyio
 
 from orchestrator.node.look_at_all import look_at_all_nodes
@@ -21,14 +23,18 @@ from states.rules.stack_layers import why_node_cannot_serve, why_node_does_not_s
 HANDLER_SECONDS = 30.0
 
 
-async def take_down(typed: Invocation, only: str | None, *, degraded: bool) -> RunOutcome:
-    """Stop the node `only`, or all nodes. Raises what the engine raises."""
+async def take_down(
+    typed: Invocation, only: str | None, *, degraded: bool, confirm: Callable[[], None] = lambda: None
+) -> RunOutcome:
+    """Stop the node `only`, or all nodes. `confirm` is called after a warning that files will not be served, and raises
+    if the owner declines. Raises what the engine raises."""
     config, screen = typed.config, typed.screen
     goal = config.build_goal(Direction.DOWN, only=frozenset({only} if only else ()), degraded=degraded)
     if only and not degraded and (config.has_services or config.samba.clustering == "ctdb"):
         before = await typed.look()
         if why := await why_stop_ends_serving(typed, before, only):
             screen.show_message(f"warning: {why}. These files will not be served while {only} is stopped.")
+            confirm()
         await node_stopper(typed).move_clients_off(only, before)
     outcome = await reach_goal(typed, goal)
     if only and goal.arbiter.has_handler and _is_frozen(outcome.facts):
@@ -38,7 +44,7 @@ async def take_down(typed: Invocation, only: str | None, *, degraded: bool) -> R
 
 
 async def why_stop_ends_serving(typed: Invocation, facts: ClusterFacts, node: str) -> str:
-    """Return why files would no longer be served if this node stopped, or "". `down` only warns, because the
+    """Return why files would no longer be served if this node stopped, or "". `down` does not refuse, because the
     administrator may have to switch the node off anyway."""
     config, goal = typed.config, typed.config.build_goal(Direction.UP)
     hands_over = any(version_conflicts(goal.stack or NO_STACK, facts))  # the other Samba starts after this one

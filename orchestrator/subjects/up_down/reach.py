@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import time
 from functools import partial
 from typing import Protocol
 
 import anyio
 
 from orchestrator.config import Config
+from orchestrator.drbd.forecasts import build_forecaster
 from orchestrator.errors import RefusedError
 from orchestrator.node.look_at_all import look_at_all_nodes
 from orchestrator.node.script_runner import NodeScriptRunner
@@ -25,21 +27,25 @@ from orchestrator.subjects.installation.in_force import (
     refuse_replacing,
     refuse_undoing,
 )
+from orchestrator.subjects.symptoms.read import find_symptoms
 from orchestrator.subjects.up_down.introduction import Introduction
 from orchestrator.subjects.up_down.invocation import Invocation
 from orchestrator.subjects.up_down.resync_wait import wait_for_resync
 from states.health.resync_summary import describe_life_during_resync
 from states.health.serving_summary import ServingState, summarize_serving, why_unreachable
+from states.health.verdict import reach_verdict
 from states.model.facts import ClusterFacts
 from states.model.fast_evolve import evolve
 from states.model.goal import Goal, GoalReached, RefusalKind, RunLedger
 from states.model.installation import Installed
+from states.model.problem import Depth
 from states.model.remedy import UP
 from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
 from states.planning.plan import Plan, build_plan
 from states.planning.plan_summary import describe_unfinished_work
 
+SYMPTOMS_SECONDS = 30.0
 MAY_LEAVE = "You may leave with Ctrl-C: the copy goes on, and `orchestrate status` shows it."
 
 
@@ -151,8 +157,22 @@ async def _run_engine(config: Config, engine: Engine) -> GoalReached:
         if error.refused.kind is not RefusalKind.RULE and engine.goal.direction is Direction.UP:
             if unfinished := "; ".join(describe_unfinished_work(engine.goal, engine.facts)):
                 engine.watch.show_message(f"Not done yet: {unfinished}")
-            raise add_next_step_to_refusal(error, config, engine.facts) from error
+            raise add_next_step_to_refusal(await _with_lower_cause(error, engine), config, engine.facts) from error
         raise
+
+
+async def _with_lower_cause(error: RefusedError, engine: Engine) -> RefusedError:
+    """A wait that has run out sees only its own state. `status` also asks the nodes for symptoms, and must not name
+    another cause."""
+    config, facts, refused = engine.remote.config, engine.facts, error.refused
+    if refused.kind is not RefusalKind.DEADLINE or sum(one.reachable for one in facts.nodes) != len(config.node_names):
+        return error
+    with anyio.move_on_after(SYMPTOMS_SECONDS):
+        found = await find_symptoms(engine.remote, facts, time.time(), notes=False)
+        cause = reach_verdict(build_forecaster(config, facts), (), found.problems).cause
+        if cause is not None and cause.depth is Depth.NETWORK:
+            return RefusedError(evolve(refused, evidence=f"{cause.what}: {cause.evidence}", remedy=cause.advice))
+    return error
 
 
 def add_next_step_to_refusal(error: RefusedError, config: Config, facts: ClusterFacts) -> RefusedError:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import anyio
 from attrs import evolve
 
 from orchestrator.errors import LeaseHeldError, RefusedError, StepFailedError
@@ -70,8 +69,7 @@ async def _follow(question: Question, journal: Journal, power: Power) -> str:
     from orchestrator.subjects.ups.stop import follow_power  # `status` must not wait for these
 
     holder = f"{own_holder_id()}-ups{SUPERVISOR_SUFFIX}"  # not that of a repair, so that the lease keeps them apart
-    epoch = question.now - anyio.current_time()
-    site = JobSite(question.remote, journal, SilentProgressListener(), holder, lambda: epoch + anyio.current_time())
+    site = JobSite(question.remote, journal, SilentProgressListener(), holder, question.clock)
     try:
         await follow_power(site, question.facts, power)
     except (RefusedError, StepFailedError, LeaseHeldError) as error:

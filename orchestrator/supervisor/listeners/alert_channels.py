@@ -47,7 +47,7 @@ from orchestrator.supervisor.listeners.alerts import (
 from orchestrator.supervisor.listeners.subprocess_with_timeout import run_local_program
 from orchestrator.text.redact import UNREAD_PREFIX, redact_secrets
 from orchestrator.text.sanitize import decode_and_sanitize
-from states.model.problem import Severity
+from states.model.problem import Severity, causes_first
 from states.watch.alert_schedule import Alert, AlertPhase
 
 if TYPE_CHECKING:
@@ -293,11 +293,17 @@ def build_mail(sender: str, to: tuple[str, ...], message: AlertMessage) -> Email
 
 def mail_subject(message: AlertMessage) -> str:
     """The worst alarm, in one line."""
-    return _headline(message, max(message.alerts, key=_urgency).alarm.what)
+    return _headline(message, _causes_first(message)[0].alarm.what)
 
 
 def _urgency(alert: Alert) -> tuple[bool, int]:
     return alert.phase is not AlertPhase.CLEARED, alert.alarm.severity.rank
+
+
+def _causes_first(message: AlertMessage) -> tuple[Alert, ...]:
+    """In the order of `status`. What has cleared comes last."""
+    order = causes_first(one.alarm for one in message.alerts)
+    return tuple(sorted(message.alerts, key=lambda one: (one.phase is AlertPhase.CLEARED, order.index(one.alarm))))
 
 
 def _headline(message: AlertMessage, text: str) -> str:
@@ -310,7 +316,7 @@ def _headline(message: AlertMessage, text: str) -> str:
 def mail_body(message: AlertMessage) -> str:
     """Every alert of a message, for people."""
     parts = []
-    for one in message.alerts:
+    for one in _causes_first(message):
         status = "CORRECTED" if one.corrected else one.phase.value.upper()
         lines = [f"{status} ({one.alarm.severity.value}) {one.alarm.code}: {one.alarm.about}", f"  {one.alarm.what}"]
         if one.phase is not AlertPhase.CLEARED:
@@ -373,7 +379,7 @@ async def send_by_apprise(url: str, message: AlertMessage) -> None:
 def _notification(message: AlertMessage) -> dict[str, str]:
     """A message in Apprise's terms. The worst alert comes first, because a service cuts a long text. The title has only
     names, because Teams reads a title as markup."""
-    alerts = tuple(sorted(message.alerts, key=_urgency, reverse=True))
+    alerts = _causes_first(message)
     alarm = alerts[0].alarm
     kind = {Severity.CRITICAL: "failure", Severity.WARNING: "warning", Severity.NOTICE: "info"}[alarm.severity]
     return {

@@ -66,7 +66,8 @@ function answers(head, alarms, now) {
     (head.drill || head.verified_at) && h("p", { class: "answer tests" }, h("span", {}, lastTests(head))),
     Object.keys(head.last_success ?? {}).length > 0 && h("p", { class: "answer tests" }, h("span", {}, lastSuccesses(head.last_success, now))),
     head.doing ? h("p", { class: "answer doing" }, sign("busy"), h("span", {}, started(head.doing)))
-      : calm && h("p", { class: "answer rest" }, h("span", {}, head.need === "busy" ? "Nothing to do: it moves by itself." : "Nothing to do.")),
+      : calm && h("p", { class: "answer rest" }, h("span", {}, head.need !== "busy" ? "Nothing to do."
+        : head.moves_by_itself ? "Nothing to do: it moves by itself." : "Wait a moment. An alarm will say if you have to act.")),
   ];
 }
 
@@ -131,7 +132,7 @@ function splitBrain(split, nodes, work, tools) {
     h("h2", {}, sign("differ"), h("span", {}, `${split.resource} has two versions. Which one stays?`)),
     h("p", {}, `${split.sides.map((side) => side.node).join(" and ")} lost each other, and each went on alone${parted}. `,
       "Only one version can stay. The changes of the other one are saved in an archive first, and “orchestrate splitbrain put-back” brings its files back.",
-      !split.ancestor && " DRBD no longer knows when they parted, so the amounts below may be too low."),
+      !split.ancestor && " DRBD no longer knows when they parted, so the amounts below can be wrong."),
     work && h("p", { class: "held" }, sign("busy"), `${WORK[work]}. If you still have to choose when that has ended, the commands appear here.`),
     free && !work && h("div", { class: "remedy free" },
       h("p", {}, split.agreed ? `A recovery has begun: ${split.agreed} loses its changes. To continue, type:`

@@ -10,7 +10,7 @@ const RECENT = 86400; // seconds for which a line mentions an outage that is ove
 const WORDS = {
   outage: ["has an outage", "have an outage"],
   now: ["needs you now", "need you now"], soon: ["needs you soon", "need you soon"], unseen: ["is not watched", "are not watched"],
-  busy: ["moves by itself", "move by themselves"], rest: ["was stopped", "were stopped"],
+  busy: ["is changing", "are changing"], rest: ["was stopped", "were stopped"],
   maintenance: ["is in maintenance", "are in maintenance"], well: ["is well", "are well"],
 };
 const SIGN = { outage: "no", now: "critical", soon: "warning", unseen: "unknown", maintenance: "warning", busy: "busy", rest: "off", well: "yes" };

@@ -126,7 +126,7 @@ function drawTop(old, only) {
       : h("span", { class: "brand" }, "orchestrate"),
     h("span", { class: "time", title: `${utc(now())} UTC` }, `${clock(now())} ${zone(now())}`),
     old && page.heard > 0 && h("p", { class: "lost", role: "alert" }, sign("unknown"),
-      `No word from the supervisor since ${moment(page.heardAt, now())}. What you see here is from then.`));
+      `No word from the supervisor since ${moment(page.heardAt, now())}. What you see here is from then. To see the present state, type “orchestrate status”.`));
 }
 
 const byNeed = (one, other) => ORDER.indexOf(one) - ORDER.indexOf(other);

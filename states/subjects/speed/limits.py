@@ -86,7 +86,7 @@ class Load:
 
 
 @frozen
-class Verdict:
+class SpeedLimit:
     """The limit of one load, the fact that shows it, and what would help."""
 
     limit: Limit
@@ -94,34 +94,34 @@ class Verdict:
     remedy: str = ""
 
 
-def judge(load: Load, *, is_mounted_sync: bool, shares_need_sync: bool) -> Verdict:
+def judge(load: Load, *, is_mounted_sync: bool, shares_need_sync: bool) -> SpeedLimit:
     """Name the limit of a load. The mount option `sync` is blamed only if the writes do wait for the disks or the
     link, because it multiplies those waits."""
     found = _busiest_part(load)
     if (packets := load.packets).are_lossy:
         lost = f"{packets.lost} of {packets.sent} packets between the nodes were lost"
         if found.limit is not Limit.DISKS:  # processors that wait for a lost packet can look busy
-            return Verdict(Limit.LINK, lost, MEND_LINK)
-        found = Verdict(Limit.DISKS, f"{found.seen}, and {lost}", f"{MEND_LINK} {found.remedy}".strip())
+            return SpeedLimit(Limit.LINK, lost, MEND_LINK)
+        found = SpeedLimit(Limit.DISKS, f"{found.seen}, and {lost}", f"{MEND_LINK} {found.remedy}".strip())
     if not is_mounted_sync or found.limit not in (Limit.DISKS, Limit.LINK):
         return found
     remedy = WHY_SYNC if shares_need_sync else "Without `sync` in the mount's options, it is faster and less safe."
-    return Verdict(Limit.SETTINGS, f"the mount option `sync` flushes each step of a write, and {found.seen}", remedy)
+    return SpeedLimit(Limit.SETTINGS, f"the mount option `sync` flushes each step of a write, and {found.seen}", remedy)
 
 
-def _busiest_part(load: Load) -> Verdict:
+def _busiest_part(load: Load) -> SpeedLimit:
     disk = max(load.disks, key=lambda one: one.busy_seconds, default=None)
     if disk is not None and (part := disk.busy_seconds / load.seconds) >= MOSTLY:
         remedy = FASTER_DISKS if (disk.flush_ms or disk.write_through_ms or 0.0) >= SLOW_FLUSH_MS else ""
-        return Verdict(Limit.DISKS, f"{disk.name} on {disk.node} was busy {_of_the_time(part)}", remedy)
+        return SpeedLimit(Limit.DISKS, f"{disk.name} on {disk.node} was busy {_of_the_time(part)}", remedy)
     for node, part in load.processors.items():
         if part >= FULLY:
             remedy = f"To see what uses the processors, type `top` on {node}."
-            return Verdict(Limit.PROCESSORS, f"those of {node} were busy {_of_the_time(part)}", remedy)
+            return SpeedLimit(Limit.PROCESSORS, f"those of {node} were busy {_of_the_time(part)}", remedy)
     if load.link_seconds is not None and (part := load.link_seconds / load.seconds) >= MOSTLY:
         remedy = "A faster cable of its own between the nodes would help."
-        return Verdict(Limit.LINK, f"data was on its way to the other node {_of_the_time(part)}", remedy)
-    return Verdict(Limit.UNKNOWN, "no part that could be measured was busy for most of the time")
+        return SpeedLimit(Limit.LINK, f"data was on its way to the other node {_of_the_time(part)}", remedy)
+    return SpeedLimit(Limit.UNKNOWN, "no part that could be measured was busy for most of the time")
 
 
 def _of_the_time(part: float) -> str:

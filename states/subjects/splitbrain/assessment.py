@@ -20,15 +20,19 @@ from states.model.generation_identifiers import same_generation
 from states.model.goal import Goal, Refused, RunLedger, Step, WantedResource
 from states.model.layer_names import plain_name
 from states.model.resource_on_node import ResourceOnNode
-from states.model.state_enums import Recovery
+from states.model.size_format import format_size
+from states.model.state_enums import Recovery, Role
 from states.model.three_copies_as_pairs import facts_narrowed_to_node_pair
 from states.planning.expected_effects import facts_after_step
 from states.planning.plan import Plan, PlanItem, build_plan
 from states.rules.invariants import find_step_violation
+from states.rules.mounted_by_hand import mounts_by_hand
 from states.subjects.splitbrain import steps as kinds
 from states.subjects.splitbrain import table as split_brain_recovery
 from states.subjects.splitbrain.rules import hung_layer_names
 from states.subjects.splitbrain.table import ON_REQUEST, find_victim_without_changes
+
+TOLERATED_MIB = 64
 
 
 @frozen
@@ -130,7 +134,22 @@ class SplitBrainAssessment:
     def command_for_choice(self, choice: VictimOption) -> str:
         """Return the command to type for a choice. For a single resource it has the token, so it holds only for what is
         shown here, and for no later state."""
-        return f"{self.recovery_command} --victim {choice.victim}{'' if self.beside else f' --shown {self.token}'}"
+        return f"{self.recovery_command} --victim {choice.victim}{'' if self.beside else f' --shown {self.token_with_amounts}'}"
+
+    @property
+    def token_with_amounts(self) -> str:
+        """The token, and the MiB that each side has changed."""
+        return "-".join((self.token, *(str((side.changed or 0) >> 10) for side in self.sides)))
+
+    def growth_since(self, shown: str, victim: str) -> str:
+        """Say that the victim has changed much more than `shown` has; "" otherwise. A node that serves goes on writing, so
+        a little more has to pass."""
+        for side, mib in zip(self.sides, shown.split("-")[1:], strict=False):
+            if side.node == victim and mib.isdecimal() and (side.changed or 0) >> 10 > 2 * int(mib) + TOLERATED_MIB:
+                return (
+                    f"{victim} had changed {mib} MiB when you looked, and has changed {format_size(side.changed)} now"
+                )
+        return ""
 
 
 def assess_split_brain(
@@ -159,7 +178,10 @@ def assess_split_brain(
             side.node,
             has_agent=side.node in agents,
         )
+        if by_hand := mounts_by_hand(goal, facts.node(side.node), resource):
+            ended = evolve(ended, refused=Refused("victim-is-idle", f"recover {resource}", *by_hand))
         loses = _total_changed_kib(side) if found.ancestor else None
+        loses = None if loses == 0 and side.role is Role.PRIMARY else loses  # its writes may not be counted yet
         choices.append(VictimOption(side.node, loses, ended, hung_layer_names(goal, facts.node(side.node))))
     return evolve(found, choices=tuple(choices))
 

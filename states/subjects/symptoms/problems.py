@@ -9,7 +9,7 @@ from states.health.unserved import LOCKS_WAIT, SHARE_REFUSES, WRITES_WAIT
 from states.history.records import read_step_key
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal
-from states.model.problem import LayerOnNode, Problem, ProblemKind, Severity, SideOf, worst_first
+from states.model.problem import Depth, LayerOnNode, Problem, ProblemKind, Severity, SideOf, worst_first
 from states.model.remedy import (
     CHECK,
     UP,
@@ -58,8 +58,8 @@ def _explains_the_wait(facts: ClusterFacts, seen: NodeSymptoms) -> bool:
 
 STEP_FAILED = ProblemKind("step-failed", Severity.WARNING)
 FAILED_ON_STANDBY = ProblemKind("failed-on-standby", Severity.NOTICE)
-LARGE_PACKETS_LOST = ProblemKind("large-packets-lost", Severity.WARNING)
-PACKETS_LOST = ProblemKind("packets-lost", Severity.WARNING)
+LARGE_PACKETS_LOST = ProblemKind("large-packets-lost", Severity.WARNING, depth=Depth.NETWORK)
+PACKETS_LOST = ProblemKind("packets-lost", Severity.WARNING, depth=Depth.NETWORK)
 BUFFERS_CHANGED = ProblemKind("buffers-changed", Severity.WARNING)
 DIGEST_FAILED = ProblemKind("digest-failed", Severity.WARNING)
 CONNECTION_BREAKS = ProblemKind("connection-breaks", Severity.NOTICE)

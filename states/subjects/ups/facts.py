@@ -27,8 +27,16 @@ class UpsReading:
 
     @property
     def is_on_battery(self) -> bool:
-        """Whether the mains have failed. A calibration also runs on the battery, and ends by itself."""
-        return "OB" in self.flags and "CAL" not in self.flags
+        """Whether the battery carries the load. A calibration does that, too, and ends by itself."""
+        return ("OB" in self.flags or self._is_emptied_on_mains) and "CAL" not in self.flags
+
+    @property
+    def _is_emptied_on_mains(self) -> bool:
+        """Some models go on reporting OL while they discharge, and others always report DISCHRG. So the figures decide."""
+        is_short = (
+            0 < (self.runtime_seconds or 0) <= USUAL_LOW_SECONDS or 0 < (self.charge_percent or 0) <= LAST_PERCENT
+        )
+        return is_short and {"DISCHRG", "LB"} <= set(self.flags) and {"CHRG", "TEST"}.isdisjoint(self.flags)
 
     @property
     def is_forced_off_on_mains(self) -> bool:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
+from attrs import evolve
+
 from states.model.facts import ClusterFacts
 from states.model.goal import Refused, WantedResource
 from states.model.remedy import STATUS, Advice, orchestrate_command
@@ -42,7 +44,14 @@ def nodes_for_version(
     why_not = {node: _why_none_for(facts, wanted, node, reports.get(node)) for node in wanted.nodes}
     if all(why_not.values()):
         seen = "; ".join(f"{node}: {why}" for node, why in why_not.items())
-        return refusal(what, seen, Advice("to see what is wrong", STATUS))
+        refused = refusal(what, seen, Advice("to see what is wrong", STATUS))
+        has_room = all(one.pool is None or one.pool.use.room() < PoolLevel.SHORT for one in reports.values())
+        is_whole = all(facts.node(node).reachable for node in wanted.nodes)
+        return (
+            evolve(refused, rule="backup-of-a-whole-copy" if is_whole else "unknown-is-not-down")
+            if has_room
+            else refused
+        )
     return why_not
 
 
