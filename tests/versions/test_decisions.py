@@ -8,6 +8,7 @@ from attrs import evolve
 from fixtures.situations import NAMES, WANTED, pair
 from states.model.facts import NodeFacts
 from states.model.problem import Severity
+from states.model.state_enums import Node
 from states.subjects.versions.layout import (
     LEAST_DISK_KIB,
     BackingVolume,
@@ -261,7 +262,7 @@ def test_a_node_without_room_or_guard_is_left_out_and_stopped_writes_refuse():
 
 
 def test_a_node_that_does_not_answer_is_no_lack_of_room():
-    facts = pair().with_node(NodeFacts(OTHER))
+    facts = pair().with_node(NodeFacts(OTHER, Node.UNREACHABLE))
     assert nodes_for_version(facts, WANTED, {}).rule == "unknown-is-not-down"
 
 

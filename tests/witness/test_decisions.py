@@ -138,7 +138,8 @@ def test_a_ticket_alone_takes_nothing_over(own, off):
     facts = changed(lost(pair(OPEN, own), ONE), OTHER, off=off)
     assert repaired(facts)[0] == []
     assert lost_node_and_successor(GOAL, facts) is None
-    assert advice_for_lost_node(GOAL, facts, RunLedger()).first.kind.value == "decide"
+    advice = advice_for_lost_node(GOAL, facts, RunLedger())
+    assert (advice.first.kind.value, bool(advice.otherwise.cost)) == ("switch-on", True)
 
 
 def test_after_a_persons_word_the_witness_is_still_asked():
@@ -148,7 +149,7 @@ def test_after_a_persons_word_the_witness_is_still_asked():
 @pytest.mark.parametrize("off", [(), (ONE,)], ids=["silent", "a person says that it is off"])
 def test_a_witness_that_does_not_answer_is_not_advised(off):
     advice = advice_for_lost_node(GOAL, changed(lost(pair(OPEN, SILENT), ONE), OTHER, off=off), RunLedger())
-    assert advice.first.kind.value == "decide"
+    assert (advice.first.kind.value, bool(advice.otherwise.cost)) == ("switch-on", True)
 
 
 def test_a_node_that_has_won_needs_no_further_answer():
