@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 from ipaddress import ip_address
 
 import pytest
@@ -12,6 +13,7 @@ from orchestrator.names import client_addresses_by_node, our_addresses
 from orchestrator.subjects.ctdb.parse import addresses_state, ctdb_state
 from orchestrator.subjects.installation.hand_over import hand_over_files
 from orchestrator.text.output_sections import OutputSections
+from orchestrator.text.read_shell_scripts import read_scripts
 from states.model.goal import RunLedger
 from states.model.state_enums import Layer
 from states.model.step_kinds import Action
@@ -85,3 +87,17 @@ def test_flags_that_only_keep_addresses_away_do_not_keep_smbd_from_starting(tmp_
         }
     )
     assert (ctdb_state(said, expected)[0], addresses_state(said, expected)[0]) == states
+
+
+def test_a_card_that_was_renamed_cannot_take_addresses(tmp_path):
+    script = f"{read_scripts('subjects/ctdb/look.sh')}\nsay() {{ :; }}; say_lost_interfaces"
+    listed = f"# a comment/with a slash\n10.0.0.9/24 lo\n{ADDRESS} gone0\n"
+    lost = subprocess.check_output(["bash", "-c", script], input=listed, text=True)
+    said = {
+        "services": "running ctdb\nrunning smbd",
+        "ctdb": "pnn:0 10.99.0.11       OK (THIS NODE)",
+        "addresses-held": "",
+    }
+    said |= {"addresses-listed": f"{ADDRESS} gone0", "addresses-lost-interfaces": lost}
+    state, why = addresses_state(OutputSections(said), expected_stack(loaded(tmp_path, MOVING), ONE))
+    assert (lost, state, "network card gone0" in why) == ("gone0\n", Layer.DOWN, True)

@@ -86,7 +86,7 @@ def addresses_state(sections: OutputSections, expected: ExpectedStack) -> StateA
     if runs is None or held_text is None or listed is None:
         return UNKNOWN, "not seen"
     held = ", ".join(held_addresses(sections))
-    flags = _node_flags(sections)
+    flags, lost = _node_flags(sections), (sections.get("addresses-lost-interfaces") or "").split()
     why = (
         "ctdb does not run"
         if not runs
@@ -94,6 +94,8 @@ def addresses_state(sections: OutputSections, expected: ExpectedStack) -> StateA
         if not is_daemon_running(sections, "smbd")
         else "the node is disabled in ctdb"
         if "DISABLED" in (flags or ())
+        else f"ctdb names the network card {lost[0]}, which this node no longer has"
+        if lost
         else "ctdb lacks the addresses of cluster.toml"
         if not listed or (not _lists_wished_addresses(listed, expected) and _has_current_files(sections, expected))
         else ""
