@@ -3,6 +3,7 @@
 import pytest
 
 from fixtures.situations import HERE, ONE, OTHER, load
+from orchestrator.subjects.symptoms.read import find_full_mounts
 from states.model.problem import Problem
 from states.model.remedy import UP, Advice, ManualTask, ManualTaskKind
 from states.subjects.symptoms.facts import NodeSymptoms, ReplicationPath, WaitingWrites
@@ -56,3 +57,15 @@ def test_a_node_is_blamed_for_waiting_locks_only_if_it_has_lost_a_request(second
     found = symptom_problems(case.goal, case.facts, nodes, {})
     assert [one.code for one in found] == codes
     assert advised in str(next_step_with_symptoms(None, found))
+
+
+def test_a_full_run_is_named_before_what_it_breaks():
+    listed = """Filesystem     1024-blocks    Used Available Capacity Mounted on
+/dev/root          2431056 1503180    784668      66% /
+tmpfs               236156  236156         0     100% /run
+none                     0       0         0        - /tmp
+"""
+    case = load(HERE / "service-serves")
+    (found,) = symptom_problems(case.goal, case.facts, [NodeSymptoms(ONE, full_mounts=find_full_mounts(listed))], {})
+    assert found.what == f"{ONE} has no room in /run"
+    assert next_step_with_symptoms(Advice("to start smbd", UP), [found]) == found.advice

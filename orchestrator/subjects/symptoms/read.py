@@ -37,6 +37,8 @@ from states.subjects.symptoms.problems import HOUR_SECONDS, STUCK_RESENDS, sympt
 SOCKET = re.compile(r"^\d+ +\d+ +\S+:(\d+) +\[?([^\s\]]+)\]?:(\d+)(?: +timer:\(on,[^,]*,(\d+)\))?", re.MULTILINE)
 """Own port, peer's address, peer's port, resends. A peer that reads nothing has the timer `persist` instead."""
 WAITER = re.compile(r"^([0-9]{1,12}) (.+)$", re.MULTILINE)
+ROOM = re.compile(r" [1-9][0-9]* +[0-9]+ +([0-9]{1,18}) +[0-9]+% (/.*)$", re.MULTILINE)
+LEAST_FREE_KIB = 1024
 MOUNTED = re.compile(r"mounted (\S+) ([\w-]+) (.+) ([0-9]{1,18})")
 
 
@@ -100,7 +102,7 @@ async def read_node_symptoms(
     minors = {name: [one.minor for one in config.resource_placement(name, node).volumes] for name in config.resource}
     addresses = {config.resource_placement(name, peer).address for name in config.resource for peer in peers}
     to_peers = " or ".join(f"dst [{one}]" if ":" in one else f"dst {one}" for one in sorted(addresses))
-    calls: list[tuple[str, ...]] = [("show_node_symptoms",)]
+    calls: list[tuple[str, ...]] = [("show_node_symptoms",), ("show_system_room",)]
     calls += [("show_sockets", to_peers)] if peers else []
     calls += [("show_lock_waiters",)] if config.has_gfs2 else []
     calls += [("show_if_virtual",)] if thorough else []
@@ -130,7 +132,13 @@ async def read_node_symptoms(
         lock_waiters=tuple((int(seconds), name) for seconds, name in WAITER.findall(answer.get("lock-waiters") or "")),
         has_lost_lock_request=answer.get("lost-lock-request") is not None,
         recorded_damage=tuple(parse_recorded_damage(answer.get("damage") or "")),
+        full_mounts=find_full_mounts(answer.get("system-room") or ""),
     )
+
+
+def find_full_mounts(listed: str) -> tuple[str, ...]:
+    """Return the mount points without room, from what `df -Pk` has printed."""
+    return tuple(dict.fromkeys(mount for free, mount in ROOM.findall(listed) if int(free) < LEAST_FREE_KIB))
 
 
 def _paths_with_addresses(

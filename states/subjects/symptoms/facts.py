@@ -89,3 +89,4 @@ class NodeSymptoms:
     lock_waiters: tuple[tuple[int, str], ...] = ()  # seconds and name of each task that waits for a lock of GFS2
     has_lost_lock_request: bool = False
     recorded_damage: tuple[FileSystemErrors, ...] = ()
+    full_mounts: tuple[str, ...] = ()  # of the operating system

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 
 from states.diagnosis.failed_step import task_if_disk_has_failed
@@ -66,7 +67,9 @@ CONNECTION_BREAKS = ProblemKind("connection-breaks", Severity.NOTICE)
 FILE_SYSTEM_ERRORS = ProblemKind("file-system-errors", Severity.WARNING)
 ADDRESS_TAKEN = ProblemKind("address-taken", Severity.WARNING)
 MAYBE_RESTORED = ProblemKind("maybe-restored", Severity.NOTICE)
+SYSTEM_DISK_FULL = ProblemKind("system-disk-full", Severity.WARNING, comes_first=True, depth=Depth.NODE)
 ALARM_KINDS = (
+    SYSTEM_DISK_FULL,
     WRITES_WAIT,
     LOCKS_WAIT,
     LARGE_PACKETS_LOST,
@@ -93,7 +96,7 @@ def symptom_problems(
 ) -> tuple[Problem, ...]:
     """Return the problems that the nodes' symptoms show, the worst first. `verified_ago`: seconds since the last
     complete verify of each resource began."""
-    found = [*_failed_steps(goal, facts, nodes), *_damaged_file_systems(goal, nodes)]
+    found = [*_failed_steps(goal, facts, nodes), *_damaged_file_systems(goal, nodes), *_full_system_disks(nodes)]
     found += waiting_lock_problems(goal, facts, nodes)
     for name in (wanted.name for wanted in goal.resources):
         lost = worst_first(_lost_packets(name, nodes))[:1]  # both ends see the same fault
@@ -136,6 +139,20 @@ def address_taken_problem(service: str, address: str, asker: str, mac: str) -> P
         f"{mac} answers when {asker} asks for that address, and no node has this MAC address",
         advise_edit(f"take {address} from that machine, or write a free `address` in [service.{service}]", UP),
     )
+
+
+def _full_system_disks(nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
+    for seen in (one for one in nodes if one.full_mounts):
+        full, first = " and ".join(seen.full_mounts), shlex.quote(seen.full_mounts[0])
+        task = f"on {seen.node}, make room in {full}. `du -xh {first} | sort -h | tail` shows what takes it"
+        evidence = "Samba and a take-over have to write there"
+        yield Problem(
+            SYSTEM_DISK_FULL,
+            seen.node,
+            f"{seen.node} has no room in {full}",
+            evidence,
+            advise_repair(seen.node, task, UP),
+        )
 
 
 def _failed_steps(goal: Goal, facts: ClusterFacts, nodes: Sequence[NodeSymptoms]) -> Iterator[Problem]:
