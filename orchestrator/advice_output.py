@@ -51,7 +51,7 @@ COMMANDS_WITH_CONFIG = (
     "ransomware",
 )
 """Commands that are about the cluster of one file."""
-COMMANDS_THAT_CONFIRM = ("fence", "fence-ack")
+COMMANDS_THAT_CONFIRM = ("fence", "fence-ack", "fsck")
 """Commands that ask a question, which a script answers with --yes."""
 GIVEN_CONFIG_PATH: ContextVar[Path | None] = ContextVar("typed_file", default=None)
 """The file that -c or ORCHESTRATE_CONFIG named for this command. None if the command uses ./cluster.toml."""

@@ -27,15 +27,18 @@ from orchestrator.text.wrap_text import wrap_to_width
 from states.diagnosis.causes import has_lost_disk
 from states.health.data_safety import CopiesState
 from states.health.last_tests import RESTORE_INTERRUPTED
-from states.health.problem_kinds import KINDS_OF_STATES
+from states.health.problem_kinds import KINDS_OF_STATES, SPLIT_BRAIN
 from states.health.room import file_system_rooms
 from states.health.serving_summary import ServingState, list_names
 from states.health.take_over_readiness import describe_deciding_device
 from states.health.verdict import Verdict
 from states.machines.layer_state import stack_with_services_placed
 from states.model.facts import ClusterFacts
+from states.model.job import JobKind
 from states.model.problem import Depth, Problem, Severity
 from states.model.state_enums import Direction
+from states.rules.jobs import seen_job
+from states.rules.supervisor_limits import TAKEN_DOWN
 
 SCREEN_LINES, SCREEN_COLUMNS = 15, 100
 MOST_EVIDENCE_CHARACTERS = 270
@@ -131,14 +134,15 @@ def _problems(config: Config, facts: ClusterFacts, verdict: Verdict) -> Iterator
     cause, goal = verdict.cause, config.build_goal(Direction.UP)
     if cause is None:
         listed = {one.kind for one in verdict.others}
-        yield from _each(Weight.REMARK, status_lines.remark_lines(config, goal, facts, listed, why=False))
+        if seen_job(facts, JobKind.FSCK_REPAIR) is None:  # it has stopped the shares, and has a line of its own
+            yield from _each(Weight.REMARK, status_lines.remark_lines(config, goal, facts, listed, why=False))
     else:
         yield from _each(
             Weight.NEWS, (one for name in config.resource for one in status_lines.manager_lines(facts, name))
         )
-        yield from _each(
-            Weight.NEWS, (one for node in facts.nodes for one in status_lines.maintenance_lines(facts, node))
-        )
+        # `up` starts no node in a split brain
+        kept = (node for node in facts.nodes if node.maintenance != TAKEN_DOWN or cause.kind is not SPLIT_BRAIN)
+        yield from _each(Weight.NEWS, (one for node in kept for one in status_lines.maintenance_lines(facts, node)))
         yield Weight.ANSWER, [Line(cause.headline, SEVERITY_STYLES[cause.severity])]
         yield from _each(Weight.NEWS, _evidence_lines(config, facts, cause))
         if verdict.advice is None and cause.advice.is_actionable:

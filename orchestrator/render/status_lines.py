@@ -33,7 +33,7 @@ from states.model.arbiter import BY_HAND, NO_ARBITER
 from states.model.drill_record import DrillResult
 from states.model.facts import ClusterFacts, NodeFacts, PendingFenceFact
 from states.model.goal import Goal, RunLedger, WantedResource
-from states.model.job import ROLLING_KINDS
+from states.model.job import ROLLING_KINDS, JobKind
 from states.model.layer_names import describe_layer
 from states.model.per_volume_facts import facts_per_volume
 from states.model.problem import ProblemKind
@@ -46,7 +46,7 @@ from states.model.supervisor_status import SupervisorStatus
 from states.rules.config_safety_rules import find_unusable_definition
 from states.rules.jobs import advice_to_give_up, seen_job, unfinished_jobs
 from states.rules.other_cluster_managers import find_resource_manager
-from states.rules.supervisor_limits import TAKEN_DOWN, refuse_node_in_maintenance
+from states.rules.supervisor_limits import BEING_REPAIRED, TAKEN_DOWN, refuse_node_in_maintenance
 from states.watch.leadership import supervisor_status_of_nodes
 from states.watch.state_colours import (
     GOOD,
@@ -89,7 +89,8 @@ def job_lines(facts: ClusterFacts) -> Iterator[Line]:
     """Yield each job that runs or was interrupted."""
     for seen in unfinished_jobs(facts):
         yield Line(describe_job(seen), "bold yellow")
-        if not seen.runs and seen.advice.command != UP and seen.job.kind not in ROLLING_KINDS:  # else the next step
+        is_next_step = seen.advice.command == UP or seen.job.kind in (*ROLLING_KINDS, JobKind.FSCK_REPAIR)
+        if not seen.runs and not is_next_step:
             yield Line(f"    {seen.advice}\n    {advice_to_give_up(seen.job)}")
 
 
@@ -136,7 +137,10 @@ def _layers_without_own_fault(goal: Goal, facts: ClusterFacts, node: NodeFacts) 
         """Whether the layer is down, or is unknown only because it is not in use. Neither the disk of a Secondary nor
         the size of an inactive volume can be read."""
         state = node.layer(placed.name).state
-        return state is Layer.DOWN or (state is Layer.UNKNOWN and (stack.profile.fails_over or placed.spec.grows))
+        is_unused = (
+            stack.profile.fails_over or placed.spec.grows or all(one.role is not Role.PRIMARY for _, one in node.sides)
+        )
+        return state is Layer.DOWN or (state is Layer.UNKNOWN and is_unused)
 
     return {
         placed.name
@@ -279,7 +283,8 @@ def maintenance_lines(facts: ClusterFacts, node: NodeFacts) -> Iterator[Line]:
     kept = refuse_node_in_maintenance(ClusterFacts((node,)), (node.name,)) if node.reachable else None
     job = seen_job(facts, *ROLLING_KINDS)
     is_stopped_by_job = job is not None and job.job.node == node.name and node.maintenance == TAKEN_DOWN
-    if kept is not None and not is_stopped_by_job:
+    is_repaired = node.maintenance == BEING_REPAIRED and seen_job(facts, JobKind.FSCK_REPAIR) is not None
+    if kept is not None and not is_stopped_by_job and not is_repaired:
         yield Line(f"{kept[0]}, so the supervisor repairs nothing there\n    {kept[1]}", "yellow")
 
 

@@ -46,7 +46,7 @@ from states.rules.jobs import (
     seen_jobs,
 )
 from states.rules.node_reachability import SUDO
-from states.rules.supervisor_limits import TAKEN_DOWN
+from states.rules.supervisor_limits import BEING_REPAIRED, TAKEN_DOWN
 
 RETRY_SECONDS = 1.0
 """Seconds between two attempts to take a lease that another run holds."""
@@ -122,6 +122,9 @@ class LeaseHolder:
                 nodes, number = (node.name for node in facts.nodes if node.reachable), last_job_number(facts, name) + 1
                 await write_job_record(self.remote.transport, nodes, job, number, has_ended=True)
                 self.ended_jobs.add(name)
+                if job.kind is JobKind.FSCK_REPAIR:
+                    for node in (one for one in facts.nodes if one.maintenance == BEING_REPAIRED):
+                        await self.remote.set_maintenance_mark(node.name, "-")
                 for one in (SeenJob(ended, False, seen.works, None) for ended in (*restores_left_by(job), job)):
                     goes_on = one.job.kind in (JobKind.DISKS, JobKind.UPGRADE)  # `up` itself begins these again
                     outcome = "continues that work." if goes_on else f"ends that job; {one.advice}"

@@ -12,7 +12,7 @@ from states.machines.resource import worst_pair
 from states.model.clients_network import advice_for_cut_off_node, advise_move_back
 from states.model.facts import ClusterFacts
 from states.model.goal import Goal, Refused, RunLedger, WantedResource
-from states.model.job import ROLLING_KINDS
+from states.model.job import ROLLING_KINDS, JobKind
 from states.model.layer_names import plain_name
 from states.model.remedy import STATUS, UP, Advice, ManualTask, ManualTaskKind, reword_advice_for_status
 from states.model.service_checks import failed_check_advice
@@ -52,13 +52,24 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
         return unserved
     seen = seen_job(facts, *ROLLING_KINDS)
     if seen is None:
-        return _advice_beside_jobs(goal, facts, ledger)
+        return _repair_before_start(_advice_beside_jobs(goal, facts, ledger), facts)
     if seen.runs and all(node.reachable or node.name == seen.job.node for node in facts.nodes):
         return seen.advice
     advice = _advice_beside_jobs(goal, facts, ledger)
     only_starts = advice is None or (advice.first is None and advice.command == UP)
     # `up` is the shorter way back to the files
     return seen.advice if only_starts and not any(_has_no_primary(one, facts) for one in goal.resources) else advice
+
+
+def _repair_before_start(advice: Advice | None, facts: ClusterFacts) -> Advice | None:
+    """`up` would mount a file system whose repair has not ended."""
+    seen = seen_job(facts, JobKind.FSCK_REPAIR)
+    if seen is None or (advice is not None and advice.command != UP):
+        return advice
+    if seen.runs or advice is None:
+        return seen.advice
+    risky = Advice("to serve without it", UP, cost="A file system that is half repaired can lose more files")
+    return evolve(seen.advice, first=advice.first, otherwise=advice.otherwise or risky)
 
 
 def _advice_beside_jobs(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Advice | None:

@@ -15,6 +15,8 @@ from states.model.step_kinds import Action
 
 TAKEN_DOWN = "down"
 """What a node remembers of an `orchestrate down`, until the next `up`."""
+BEING_REPAIRED = "its file system is being repaired"
+"""The maintenance that keeps a supervisor from mounting a file system whose repair has begun, also after a reboot."""
 RUN_UP_BY_HAND_ADVICE = "to see the steps: orchestrate plan; to carry them out: orchestrate up"
 Found = tuple[str, str] | None
 

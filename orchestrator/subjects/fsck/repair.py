@@ -22,11 +22,8 @@ from states.model.facts import ClusterFacts
 from states.model.job import JobKind
 from states.model.state_enums import Direction, Layer
 from states.planning.plan import build_plan
-from states.rules.supervisor_limits import TAKEN_DOWN
+from states.rules.supervisor_limits import BEING_REPAIRED, TAKEN_DOWN
 from states.subjects.fsck.table import REPAIR, Repair, goals_without_mounts, node_for_repair, serving_goal
-
-MAINTENANCE_REASON = "its file system is being repaired"
-"""No supervisor may mount a file system whose repair has begun, also after a reboot."""
 
 
 def devices_of_mounts(config: Config, resource: str, node: str) -> dict[str, str]:
@@ -81,7 +78,7 @@ class _Repair:
     async def unmount(self) -> None:
         config = self.typed.config
         self.running.leaves_work = True
-        await self._change_maintenance(("", TAKEN_DOWN), MAINTENANCE_REASON)
+        await self._change_maintenance(("", TAKEN_DOWN), BEING_REPAIRED)
         up = config.build_goal(Direction.UP)
         for goal in goals_without_mounts(up, self.running.facts, self.running.resource, config.storage_nodes):
             await reach_goal(self.typed, goal)
@@ -105,7 +102,7 @@ class _Repair:
 
     async def serve_again(self) -> None:
         await reach_goal(self.typed, serving_goal(self.typed.config.build_goal(Direction.UP), self.running.facts))
-        await self._change_maintenance((MAINTENANCE_REASON,), "-")
+        await self._change_maintenance((BEING_REPAIRED,), "-")
 
     async def _change_maintenance(self, old: tuple[str, ...], new: str) -> None:
         """A maintenance that the owner has begun stays as it is."""

@@ -1,0 +1,28 @@
+"""After a power cut in the middle of a repair, `status` does not advise mounting the file system."""
+
+import io
+
+from attrs import evolve
+
+from states.model.job import Job, JobKind, JobRecord
+from states.model.remedy import UP
+from states.model.state_enums import Layer
+from states.planning.next_step_advice import next_step
+from states.rules.supervisor_limits import BEING_REPAIRED
+from tests.support.stack_cluster import NAMES, ONE, all_secondary, facts_of, goal_of, loaded, with_layer
+from tests.support.status_text import print_status_of
+
+JOB = Job(JobKind.FSCK_REPAIR, "gone", "anna@desk", 1_800_000_000, ONE, "run_fsck", "running fsck", arguments=("r0",))
+
+
+def test_the_safe_choice_finishes_the_repair(tmp_path):
+    config, text = loaded(tmp_path), io.StringIO()
+    facts = all_secondary(with_layer(facts_of(config, Layer.DOWN), "packages", Layer.UP))
+    for name in NAMES:
+        record = JobRecord(JOB.record_name, 1, JOB)
+        facts = facts.with_node(evolve(facts.node(name), jobs=(record,), maintenance=BEING_REPAIRED))
+    advice = next_step(goal_of(config), facts)
+    assert (advice.command, advice.otherwise.command) == (("orchestrate", "fsck", "--repair", "r0"), UP)
+    print_status_of(config, facts, text, brief=True)
+    assert "half repaired" in text.getvalue()
+    assert "maintenance off" not in text.getvalue()
