@@ -130,7 +130,7 @@ def cluster_alarms(
         *(one for wanted, pair in pairs for one in _missing_tie_breaker_alarms(facts, wanted, kept)),
         *(one for wanted, pair in pairs for one in _drbd_prerequisite_alarms(goal, facts, wanted, pair, kept)),
         *layers,
-        *mounted_by_hand_problems(goal, facts, kept),
+        *mounted_by_hand_problems(goal, facts),
         *address_alarms(facts, kept),
         *full_file_system_alarms(goal, facts, off),
     )

@@ -11,6 +11,7 @@ from states.model.goal import Goal
 from states.model.problem import Problem, ProblemKind, Severity, SideOf
 from states.model.remedy import Advice, advise_script
 from states.model.state_enums import Layer
+from states.rules.supervisor_limits import TAKEN_DOWN
 
 MOUNTED_BY_HAND = ProblemKind("mounted-by-hand", Severity.WARNING)
 
@@ -29,13 +30,13 @@ def mounts_by_hand(goal: Goal, node: NodeFacts, resource: str) -> tuple[str, Adv
     formats = (shlex.quote(one.replace("%", "%%")) for one in found)
     script = "umount " + " ".join(f'"$(printf {one})"' for one in formats)
     advice = Advice(reason, words, node.name) if is_plain else advise_script(node.name, reason, script)
-    return f"{resource} is mounted by hand on {node.name}, at {' and '.join(found)}", advice
+    return f"{resource} on {node.name} is mounted by hand, at {' and '.join(found)}", advice
 
 
-def mounted_by_hand_problems(goal: Goal, facts: ClusterFacts, kept: frozenset[str]) -> Iterator[Problem]:
-    """`kept`: nodes in maintenance."""
+def mounted_by_hand_problems(goal: Goal, facts: ClusterFacts) -> Iterator[Problem]:
+    """In a maintenance, such a mount is the owner's work."""
     for wanted in goal.resources:
-        for name in (one for one in wanted.nodes if one not in kept):
+        for name in (one for one in wanted.nodes if facts.node(one).maintenance in ("", TAKEN_DOWN)):
             if found := mounts_by_hand(goal, facts.node(name), wanted.name):
                 seen = "cluster.toml has no such mount, and it keeps DRBD from becoming Secondary"
                 yield Problem(MOUNTED_BY_HAND, SideOf(wanted.name, name), found[0], seen, found[1])

@@ -21,6 +21,7 @@ from tests.lab.task_pages import type_here
 
 pytestmark = [where_both_serve, pytest.mark.long, pytest.mark.timeout(2400)]
 BACKUP = f'\n[backup]\nrepository = "/srv/backup/nas"\npassword = "a-word-9"\nnode = "{N2}"\nat = []\ntrial_days = 0\n'
+MOST_STEPS = 8
 NOTE_TEXTS = """window.texts = new Set();
     new MutationObserver(() => texts.add(document.getElementById('main').innerText))
         .observe(document.getElementById('main'), { childList: true, subtree: true, characterData: true })"""
@@ -44,23 +45,34 @@ def take_step(pair, advice):
     if task["kind"] in ("switch-on", "make-reachable"):
         for node in (N1, N2):
             pair.lab.power_on(node)
-    elif task["kind"] == "wait" or not argv:
-        assert task["kind"] in ("wait", "repair-network"), advice
+    elif not argv:
+        assert task["kind"] == "repair-network", advice
     elif advice["machine"]:
         print(pair.lab.run(advice["machine"], shlex.join(argv)))
     else:
         print(f"$ {shlex.join(argv)}", type_here(pair, shlex.join(argv), 1200), flush=True)
 
 
+def next_advice(pair):
+    """Wait for as long as `status` says so. None if the pair then serves, and nothing is advised."""
+    seen = []
+
+    def has_waited():
+        seen.append(advice := read_status(pair)["advice"])
+        return (advice["task"] or {}).get("kind") != "wait" if advice else pair.is_serving()
+
+    until(has_waited, "the end of the wait", 10)
+    return seen[-1]
+
+
 def obey(pair, writer):
     """Until `status` advises nothing. Both nodes then have each confirmed file."""
 
-    def is_done():
-        if advice := read_status(pair)["advice"]:
-            take_step(pair, advice)
-        return not advice and pair.is_serving()
-
-    until(is_done, "`status` advises nothing")
+    steps = []
+    while advice := next_advice(pair):
+        steps.append(advice["text"])
+        assert len(steps) <= MOST_STEPS, steps
+        take_step(pair, advice)
     print(f"the client waited for {writer.longest_pause():.1f} s")
     for node in (N1, N2) if pair.both_serve else (pair.serving(),):
         writer.assert_nothing_is_lost(node)
@@ -112,7 +124,8 @@ def test_a_dead_node_and_then_a_blackout_with_the_older_node_back(finished, writ
     status_with(pair, f"Files are served by {N1}. {N2} is off")
     pair.lab.power_off(N1)
     pair.lab.power_on(N2)
-    assert "--risk-old-data" in status_with(pair, "risky choice")["advice"]["otherwise"]["argv"]
+    advice = status_with(pair, "safe choice(.|\n)*risky choice")["advice"]
+    assert (advice["cost"], "lacks those writes" in advice["otherwise"]["cost"]) == (None, True)
     obey(pair, writer)
 
 
@@ -141,19 +154,20 @@ def test_a_node_that_is_restored_from_a_snapshot(finished, writer):
     typed(pair, "orchestrate verify r0")
 
 
-@pytest.mark.parametrize("folder", ["/var/tmp", "/run"])
-def test_a_full_system_disk(finished, writer, folder):
+@pytest.mark.parametrize(("mount", "folder"), [("/", "/var/tmp"), ("/run", "/run")], ids=["root", "run"])
+def test_a_full_system_disk(finished, writer, mount, folder):
     pair, full = finished, finished.serving()
     pair.lab.run(
         full, f"fallocate -l $(df -k --output=avail {folder} | tail -n 1)k {folder}/full; cat /dev/zero >{folder}/rest"
     )
-    read_status(pair)
+    status_with(pair, f"next step: on {full}, make room in {mount}\\.")
     print(f"the client waited for {writer.longest_pause():.1f} s")
     pair.lab.power_off(other(full))
     print(f"the client waited for {writer.longest_pause():.1f} s")
     writer.assert_nothing_is_lost(full)
-    read_status(pair)
+    advice = status_with(pair, "next step: .* make room")["advice"]
     pair.lab.run(full, f"rm {folder}/full {folder}/rest", check=True)
+    print(type_here(pair, shlex.join(advice["argv"])))
     obey(pair, writer)
 
 
@@ -167,6 +181,16 @@ def test_a_new_host_name_withdraws_the_promise_and_does_not_stop_fencing(finishe
     writer.assert_nothing_is_lost(N2)
     read_status(pair)
     pair.lab.run(N2, f"hostname {N2}", check=True)
+    obey(pair, writer)
+
+
+def test_a_renamed_network_card(finished, writer):
+    pair = finished
+    pair.lab.run(N2, "ip link set vec0 name lan0", check=True)
+    until(lambda: " lan0" in pair.sh(N2, "cat /etc/ctdb/public_addresses"), "the supervisors have told ctdb")
+    obey(pair, writer)
+    pair.lab.power_off(N1)
+    status_with(pair, f"Files are served by {N2}")
     obey(pair, writer)
 
 
@@ -186,8 +210,8 @@ def test_a_port_with_a_small_mtu_is_the_cause_in_all_outputs(finished, writer):
 
 def test_a_blackout_during_a_rolling_restart(finished, writer):
     pair = finished
-    with pair.start("restart", "--rolling", "--yes") as restart:
-        until(lambda: restart.poll() is not None or "cs:Connected" not in pair.proc(N1), "one node is stopped", 0.5)
+    with pair.start("restart", "--rolling") as restart:
+        until(lambda: restart.poll() is not None or "cs:Connected" not in pair.sh(N1, "cat /proc/drbd"), "a stop", 1)
         assert restart.poll() is None, restart.communicate()
         black_out(pair)
         print(*restart.communicate(timeout=900))
@@ -201,7 +225,9 @@ def test_a_blackout_during_a_repair_of_the_file_system(finished, writer):
     with held_command(pair, ("fsck", "--repair", "--yes"), N1, "fsck.gfs2", script):
         black_out(pair)
     restore_power(pair)
+    status_with(pair, "safe choice: to finish the repair")
     obey(pair, writer)
+    assert "maintenance" not in read_status(pair)["verdict"]["text"]
 
 
 def test_a_blackout_while_a_disk_is_added(finished, writer):
@@ -216,13 +242,14 @@ def test_a_blackout_while_a_disk_is_added(finished, writer):
 
 def test_a_blackout_during_a_backup(finished, writer):
     pair = finished
-    pair.lab.run(N2, "mount --mkdir -t tmpfs none /srv/backup", check=True)
+    mount = "mount --mkdir -o loop /srv/backup.img /srv/backup"
+    pair.lab.run(N2, f"mkfs.ext4 -q /srv/backup.img 100M && sync && {mount}", check=True)
     pair.apply(BACKUP)
     script = f'case "$*" in *--tag=pair=*) {WAIT} ;; esac; exec /usr/bin/restic "$@"'
-    with held_command(pair, ("backups", "now"), N2, "restic", script):
+    with held_command(pair, ("backups", "now", "--new-disk"), N2, "restic", script):
         black_out(pair)
     restore_power(pair)
-    pair.lab.run(N2, "mount -t tmpfs none /srv/backup", check=True)
+    pair.lab.run(N2, mount, check=True)
     obey(pair, writer)
 
 
@@ -233,6 +260,6 @@ def test_a_split_brain_with_a_mount_made_by_hand(finished):
     pair.lab.cut(N2, "repl")
     pair.lab.run(N2, f"set -e\ndrbdadm primary --force r0{day.MOUNT_BY_HAND}", check=True, timeout=300)
     pair.lab.heal()
-    status_with(pair, f"split brain(.|\n)*mounted by hand on {N2}, at /mnt")
+    status_with(pair, f"split brain(.|\n)*on {N2} is mounted by hand, at /mnt")
     print(plan := type_here(pair, "orchestrate recover-splitbrain r0 --plan").out)
     assert (f"If {N1} is the victim, 1 file loses changes (1 of root)" in plan, "umount /mnt" in plan) == (True, True)

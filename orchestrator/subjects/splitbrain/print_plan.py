@@ -83,10 +83,7 @@ def _print_choices(found: SplitBrainAssessment, files: FileReport | None, stream
     if found.agreed is None and any(
         [one.victim] == idle and one.refusal is None and not one.hangs for one in found.choices
     ):
-        print_wrapped(
-            out,
-            f"Clients stay connected if {idle[0]} is the victim.",
-        )
+        print_wrapped(out, f"No client is interrupted if {idle[0]} is the victim.")
     for choice in found.choices:
         _print_victim_option(found, choice, files, stream)
     print_wrapped(out, "Afterwards, `orchestrate splitbrain put-back` puts the victim's saved files beside the others.")
