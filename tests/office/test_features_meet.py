@@ -4,7 +4,6 @@ import json
 import subprocess
 import sys
 import time
-from pathlib import Path
 
 import pytest
 
@@ -70,9 +69,9 @@ def test_a_restore_leaves_closed_what_was_closed_since_unless_the_owner_asks(off
     for path in ("r/hr", "r/note"):
         close(office, path)
     assert can(office, "anna", "del r/letter; put /etc/passwd r/note")
-    restore(office, "r", "--at", at)
+    said = restore(office, "r", "--at", at)
     assert [reads(office, "bob", f"r/{one}") for one in ("letter", "hr/pay", "note")] == [True, False, False]
-    assert office.on_node(f"cat {office.folder}/r/note") == Path("/etc/hosts").read_text()
+    assert office.on_node(f"cmp /etc/hosts {office.folder}/r/note 2>&1; true") == "", said
     restore(office, "r", "--at", at, "--to", f"{office.share}/copy")
     assert [reads(office, "bob", f"copy/{one}") for one in ("letter", "hr/pay", "note")] == [True, False, False]
     restore(office, "r", "--at", at, "--old-rights")

@@ -6,9 +6,9 @@ import subprocess
 
 from orchestrator.layers.profiles import SERVICE_PROFILE
 from orchestrator.node import look, steps
-from orchestrator.text.read_shell_scripts import strip_shell_comments
+from orchestrator.text.read_shell_scripts import shorten_script
 
-SCRIPT = strip_shell_comments(
+SCRIPT = shorten_script(
     "\n".join((look.SCRIPT, *SERVICE_PROFILE.look_scripts, steps.SCRIPT, *SERVICE_PROFILE.act_scripts))
 )
 

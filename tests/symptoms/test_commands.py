@@ -135,7 +135,7 @@ def test_errors_of_a_mounted_file_system_count_until_it_is_checked(on_pair):
         pair.log(0, "XFS (drbd1): Metadata corruption detected at xfs_dinode_verify")
         assert await pair.symptoms() == ["file-system-errors"]
         pair.log(0, "XFS (drbd1): Mounting V5 Filesystem")
-        assert (await pair.type("status"))["advice"]["argv"][-2:] == ["fsck", "r0"]
+        assert (await pair.type("status"))["advice"]["argv"][-3:] == ["fsck", "r0", "--yes"]
         pair.scene.world.power_off(0)
         assert await pair.symptoms() == ["file-system-errors"]
 

@@ -1,4 +1,5 @@
 # Installs, looks at and withdraws the program that DRBD's kernel module starts in the place of drbdadm.
+# Needs: node/lease.sh
 HELPER_IN_USE=/sys/module/drbd/parameters/usermode_helper
 
 look_drbd_helper() { # PROGRAM-TEXT: prints a line if it has to be installed. A helper that the owner has set stays
