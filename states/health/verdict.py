@@ -56,7 +56,7 @@ def reach_verdict(pair: Forecaster, alarms: Iterable[Problem], probed: Iterable[
     if cause is not None and cause.kind is SPLIT_BRAIN and repairs_itself and cause.about not in repair.recovers:
         advice, repairs_itself = cause.advice, False
     serving, data = summarize_serving(goal, facts), cluster_data_safety(goal, facts)
-    return Verdict(serving, data, cause, tuple(others), problems, repairs_itself, advice)
+    return Verdict(serving, data, cause, tuple(map(_without_rule, others)), problems, repairs_itself, advice)
 
 
 def _with_diagnosis(pair: Forecaster, chain: list[Problem]) -> Problem:
@@ -67,4 +67,8 @@ def _with_diagnosis(pair: Forecaster, chain: list[Problem]) -> Problem:
     is_of_drbd = cause.depth in (Depth.COPIES, Depth.CLIENTS) and not cause.kind.comes_first
     if is_of_drbd and cause.about in ill and cause.kind is not WRITES_WAIT:
         return evolve(cause, evidence=ill[cause.about].summary)
-    return evolve(cause, evidence=NAME_OF_RULE.sub("", cause.evidence))
+    return _without_rule(cause)
+
+
+def _without_rule(problem: Problem) -> Problem:
+    return evolve(problem, evidence=NAME_OF_RULE.sub("", problem.evidence))

@@ -74,7 +74,10 @@ def _repair_before_start(advice: Advice | None, facts: ClusterFacts) -> Advice |
 
 def _advice_beside_jobs(goal: Goal, facts: ClusterFacts, ledger: RunLedger) -> Advice | None:
     if any(not facts.node(name).reachable for wanted in goal.resources for name in wanted.nodes):
-        return advice_for_cut_off_node(facts) or reword_advice_for_status(advice_for_lost_node(goal, facts, ledger))
+        advice = advice_for_cut_off_node(facts) or reword_advice_for_status(advice_for_lost_node(goal, facts, ledger))
+        if advice.otherwise is not None and any(one.needs_reboot for node in facts.nodes for one in node.layers):
+            return Advice(command=STATUS, first=advice.first)  # neither way starts a node that only a reboot helps
+        return advice
     small = (why_node_cannot_mount(facts, wanted, name) for wanted in goal.resources for name in wanted.nodes)
     return (
         advice_while_io_frozen(goal, facts)
