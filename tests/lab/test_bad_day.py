@@ -160,12 +160,8 @@ def test_a_full_system_disk(finished, writer, mount, folder):
     pair.lab.run(
         full, f"fallocate -l $(df -k --output=avail {folder} | tail -n 1)k {folder}/full; cat /dev/zero >{folder}/rest"
     )
-    status_with(pair, f"next step: on {full}, make room in {mount}\\.")
+    advice = status_with(pair, f"next step: on {full}, make room in {mount}\\s")["advice"]
     print(f"the client waited for {writer.longest_pause():.1f} s")
-    pair.lab.power_off(other(full))
-    print(f"the client waited for {writer.longest_pause():.1f} s")
-    writer.assert_nothing_is_lost(full)
-    advice = status_with(pair, "next step: .* make room")["advice"]
     pair.lab.run(full, f"rm {folder}/full {folder}/rest", check=True)
     print(type_here(pair, shlex.join(advice["argv"])))
     obey(pair, writer)

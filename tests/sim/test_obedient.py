@@ -47,6 +47,8 @@ def test_the_advice_leads_to_a_healthy_pair_or_to_a_decision(name):
         (DEAD, End.HEALTHY),
         ("routine work, DRBD 8.4/new port", End.HEALTHY),  # the pair has no secret yet
         ("by hand with a missing handler, DRBD 9/power cut on the first node, is over", End.HEALTHY),
+        ("GFS2 fenced by hand/management cut on the first node, lasts, and the second node reboots", End.HEALTHY),
+        ("by hand with a missing handler, DRBD 9/several adversities 2", End.HEALTHY),
         ("situation/v9-diverged-older-wrote", End.DECISION),
     ],
 )

@@ -44,6 +44,7 @@ from states.model.state_enums import Direction
 from states.planning.next_step_advice import next_step
 from states.planning.plan import Plan, build_plan
 from states.planning.plan_summary import describe_unfinished_work
+from states.planning.waiting_advice import advice_while_io_frozen
 
 SYMPTOMS_SECONDS = 30.0
 MAY_LEAVE = "You may leave with Ctrl-C: the copy goes on, and `orchestrate status` shows it."
@@ -158,6 +159,9 @@ async def _run_engine(config: Config, engine: Engine) -> GoalReached:
             if unfinished := "; ".join(describe_unfinished_work(engine.goal, engine.facts)):
                 engine.watch.show_message(f"Not done yet: {unfinished}")
             raise add_next_step_to_refusal(await _with_lower_cause(error, engine), config, engine.facts) from error
+        is_frozen = error.refused.rule == "no-steps-while-frozen" and len(engine.facts.nodes) == len(config.node_names)
+        if is_frozen and (advice := advice_while_io_frozen(config.build_goal(Direction.UP), engine.facts)):
+            raise RefusedError(evolve(error.refused, remedy=advice)) from error  # as `status` gives it
         raise
 
 
