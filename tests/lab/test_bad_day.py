@@ -161,6 +161,9 @@ def test_a_full_system_disk(finished, writer, mount, folder):
         full, f"fallocate -l $(df -k --output=avail {folder} | tail -n 1)k {folder}/full; cat /dev/zero >{folder}/rest"
     )
     advice = status_with(pair, f"next step: on {full}, make room in {mount}\\s")["advice"]
+    if mount == "/":  # sooner or later it ends by itself
+        pair.lab.run(full, "systemctl kill -s KILL ctdb")
+        status_with(pair, f"Files are served by {other(full)}(.|\n)*(repair failed|nothing is repaired)")
     print(f"the client waited for {writer.longest_pause():.1f} s")
     pair.lab.run(full, f"rm {folder}/full {folder}/rest", check=True)
     print(type_here(pair, shlex.join(advice["argv"])))
