@@ -153,6 +153,8 @@ class Forecaster:
         if self._both_serve and (doubt := doubt_about_take_over(self.facts.node(survivor))):
             pending = is_still_checking(self.facts.node(survivor))
             return Forecast(found.fault, (), None, doubt, doubted=True, pending=pending)
+        if self._both_serve and survivor not in self.serving_nodes:  # a plan would expect all of its starts to succeed
+            return Forecast(found.fault, (), None, f"{survivor} does not serve yet", doubted=True)
         found = evolve(found, no_return=doubt_about_next_boot(self.facts.node(name)))
         found = evolve(found, failing_disk=survivor if has_failing_disk(self.facts.node(survivor)) else "")
         measured = self._measured_pause(name) if name in self.serving_nodes else None

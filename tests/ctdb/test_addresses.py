@@ -90,7 +90,7 @@ def test_flags_that_only_keep_addresses_away_do_not_keep_smbd_from_starting(tmp_
 
 
 def test_a_card_that_was_renamed_cannot_take_addresses(tmp_path):
-    script = f"{read_scripts('subjects/ctdb/look.sh')}\nsay() {{ :; }}; say_lost_interfaces"
+    script = f"{read_scripts('subjects/ctdb/look.sh')}\nlost_interfaces"
     listed = f"# a comment/with a slash\n10.0.0.9/24 lo\n{ADDRESS} gone0\n"
     lost = subprocess.check_output(["bash", "-c", script], input=listed, text=True)
     said = {

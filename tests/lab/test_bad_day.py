@@ -191,6 +191,9 @@ def test_a_renamed_network_card(finished, writer):
     pair.lab.power_off(N1)
     status_with(pair, f"Files are served by {N2}")
     obey(pair, writer)
+    pair.lab.power_off(N2)  # the boot gives the card another name again
+    writer.longest_pause()
+    obey(pair, writer)
 
 
 def test_a_port_with_a_small_mtu_is_the_cause_in_all_outputs(finished, writer):

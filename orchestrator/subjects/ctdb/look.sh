@@ -38,12 +38,11 @@ look_addresses() {
 	! running ctdb || { say addresses-cut-off; cut_off_nodes; }
 	[ ! -r $ADDRESSES_MOVED_FILE ] || { say addresses-moved; first $ADDRESSES_MOVED_FILE; }
 	say addresses-listed; [ ! -r "$PUBLIC_ADDRESSES" ] || [ -e $CTDB_RELOAD_FILE ] || copy "$PUBLIC_ADDRESSES"
-	[ ! -r "$PUBLIC_ADDRESSES" ] || say_lost_interfaces <"$PUBLIC_ADDRESSES"
+	[ ! -r "$PUBLIC_ADDRESSES" ] || { say addresses-lost-interfaces; lost_interfaces <"$PUBLIC_ADDRESSES"; }
 }
 
-say_lost_interfaces() { # a card that was renamed
+lost_interfaces() { # a card that was renamed
 	local address interface
-	say addresses-lost-interfaces
 	while read -r address interface; do
 		case $address in [0-9a-f]*/*) [ -z "$interface" ] || [ -e "/proc/sys/net/ipv4/conf/${interface%%,*}" ] || printf '%s\n' "$interface" ;; esac
 	done

@@ -8,7 +8,7 @@ start_ctdb() {
 	end_hung_ctdb && mkdir -p "${recovery_lock%/*}" || return
 	! smbd_is_unclustered || stop_samba || return # before the other node serves with ctdb, and before its passwords are read
 	[ "$moves_addresses" = yes ] || forget_addresses || return
-	if running ctdb; then ctdb_ran=yes; else has_room_for_ctdb && take_plain_state "$seed" && read_ctdb_unit && service start ctdb || return; fi
+	if running ctdb; then ctdb_ran=yes; else has_room_for_ctdb && forget_lost_interfaces && take_plain_state "$seed" && read_ctdb_unit && service start ctdb || return; fi
 	await 110 ctdb_is_ready && keep_sid "$@" && merge_plain_users
 }
 

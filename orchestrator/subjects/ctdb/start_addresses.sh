@@ -1,5 +1,5 @@
 # Giving ctdb the addresses of cluster.toml.
-# Needs: layers/act.sh subjects/ctdb/start.sh
+# Needs: layers/act.sh subjects/ctdb/look.sh subjects/ctdb/start.sh
 ADDRESSES_NOTICE='# written by orchestrate from cluster.toml'
 start_addresses() { # INTERFACE ADDRESS/PREFIX...: "-": the interface whose network the address is in
 	local listed
@@ -46,6 +46,11 @@ load_addresses() {
 reload_addresses() { # TEXT. ctdb refuses while it moves addresses
 	write_files "$PUBLIC_ADDRESSES" 0644 "$1
 " && await 30 ctdb reloadips
+}
+
+forget_lost_interfaces() { # ctdb does not start while its list names a card that was renamed. `start_addresses` lists them anew
+	! are_addresses_ours || [ -z "$(lost_interfaces <"$PUBLIC_ADDRESSES")" ] || write_files "$PUBLIC_ADDRESSES" 0644 "$ADDRESSES_NOTICE
+"
 }
 
 forget_addresses() { # cluster.toml has none any more
