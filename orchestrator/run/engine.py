@@ -40,7 +40,7 @@ from orchestrator.run.journal import Journal, Record
 from orchestrator.run.lease_holder import RELEASE_TIMEOUT_SECONDS, LeaseHolder, LookMadeAhead
 from orchestrator.run.progress_listener import ProgressListener
 from orchestrator.run.slow_nodes import SlowNodes
-from orchestrator.run.state_change_tracker import MoveTracker
+from orchestrator.run.state_change_tracker import MOST_STANDSTILLS, MoveTracker
 from orchestrator.run.step_executor import BatchResult, Saver, StepExecutor
 from orchestrator.subjects.symptoms.failed_step import explain_and_record_failure
 from states.diagnosis.failed_step import StepFailed
@@ -313,6 +313,8 @@ class Engine:
             self._write_journal(kind="awaits", event=decision.event, resource=decision.resource)
         if decision.deadline is not None and now - self._wait.since >= decision.deadline:
             return self._timeout_refusal(decision, now - self._wait.since)
+        if len(standstills := self._move_tracker.standstills.get(decision.resource, ())) >= MOST_STANDSTILLS:
+            return self._timeout_refusal(decision, sum(standstills))
         return decision
 
     def _timeout_refusal(self, waiting: Waiting, waited: float) -> Refused:

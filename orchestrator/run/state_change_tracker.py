@@ -25,6 +25,8 @@ from states.watch.resync_stall import ResyncProgress
 COPYING = frozenset({ReplicationState.SYNC_SOURCE, ReplicationState.SYNC_TARGET})
 STALE_PATIENCE_DIVISOR = 5
 """How many times less patient the narrator is with a state that is certainly no longer true."""
+STANDSTILL_SECONDS, MOST_STANDSTILLS = 20.0, 3
+"""DRBD drops a link that takes no data, and begins again, before its resync counts as stalled. A run ends after so many such tries."""
 NODE_LOSS_STAGES = (Node.REACHABLE, Node.UNREACHABLE, Node.FENCING, Node.FENCED)
 """The stages in which a node is lost. No look need have seen each of them."""
 
@@ -58,6 +60,8 @@ class MoveTracker:
         self._served: dict[str, bool] = {}
         self.machines = StateTracker(self._record_state_change)
         self.progress: dict[str, ResyncProgress] = {}
+        self.standstills: dict[str, list[float]] = {}
+        """For each resource, the seconds for which its last resyncs stood still before they broke off."""
 
     def update_state_machines(self, facts: ClusterFacts, ledger: RunLedger) -> None:
         """Fire the events of everything that has moved."""
@@ -161,7 +165,12 @@ class MoveTracker:
         for wanted in self._goal.resources:
             pair = worst_pair(facts, wanted, ledger)
             if classify_pair(pair) not in (Resource.SYNCING, Resource.SYNC_STALLED):
-                self.progress.pop(wanted.name, None)
+                if (ended := self.progress.pop(wanted.name, None)) is not None:
+                    still = ended.seconds_without_progress(now) if ended.left else 0.0
+                    earlier = self.standstills.get(wanted.name, [])
+                    self.standstills[wanted.name] = (
+                        [*earlier[1 - MOST_STANDSTILLS :], still] if still >= STANDSTILL_SECONDS else []
+                    )
                 continue
             progress = self.progress.get(wanted.name, ResyncProgress()).with_sample(
                 now, _latest_out_of_sync_kib(facts, wanted)

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from attrs import evolve, frozen
 
 from states.diagnosis import Cause
-from states.health.data_safety import DataSafety, cluster_data_safety
+from states.health.data_safety import CopiesState, DataSafety, cluster_data_safety
 from states.health.problem_kinds import DIVERGED, LAYER_FAILED, SPLIT_BRAIN, UNRELATED
 from states.health.self_repair import self_repair_seen
 from states.health.serving_summary import ServingSummary, summarize_serving
@@ -18,7 +18,7 @@ from states.health.worst_node_pair import diagnose_worst_node_pair
 from states.model.problem import Depth, Problem, Severity, causes_first
 from states.model.remedy import Advice
 from states.planning.next_step_advice import next_step
-from states.subjects.symptoms.problems import next_step_with_symptoms
+from states.subjects.symptoms.problems import LARGE_PACKETS_LOST, PACKETS_LOST, next_step_with_symptoms
 
 NAME_OF_RULE = re.compile(r" \(rule [a-z-]+\)")
 
@@ -56,6 +56,9 @@ def reach_verdict(pair: Forecaster, alarms: Iterable[Problem], probed: Iterable[
     if cause is not None and cause.kind is SPLIT_BRAIN and repairs_itself and cause.about not in repair.recovers:
         advice, repairs_itself = cause.advice, False
     serving, data = summarize_serving(goal, facts), cluster_data_safety(goal, facts)
+    is_link_bad = cause is not None and cause.kind in (LARGE_PACKETS_LOST, PACKETS_LOST)
+    if cause is not None and is_link_bad and serving.nodes and data.copies is CopiesState.COPYING:  # it would never end
+        advice, repairs_itself = cause.advice, False
     return Verdict(serving, data, cause, tuple(map(_without_rule, others)), problems, repairs_itself, advice)
 
 

@@ -52,7 +52,9 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
         return unserved
     seen = seen_job(facts, *ROLLING_KINDS)
     if seen is None:
-        return _repair_before_start(_advice_beside_jobs(goal, facts, ledger), facts)
+        disks = seen_job(facts, JobKind.DISKS)  # a supervisor starts the pair again, but does not finish that work
+        unfinished = disks.advice if disks is not None and not disks.runs else None
+        return _repair_before_start(_advice_beside_jobs(goal, facts, ledger), facts) or unfinished
     if seen.runs and all(node.reachable or node.name == seen.job.node for node in facts.nodes):
         return seen.advice
     advice = _advice_beside_jobs(goal, facts, ledger)

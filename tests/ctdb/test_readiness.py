@@ -195,3 +195,11 @@ def test_an_address_on_its_way_to_a_node_that_returns_is_no_outage(config):
     story = {10: alone, 100: changed(released, OTHER, seen_at=1e6), 105: seen(config)}
     incident = incident_of(config, story)
     assert (describe_cause(incident), incident.outages) == (f"{ONE} did not serve.", ())
+
+
+def test_a_node_whose_ctdb_is_down_is_not_promised(config):
+    facts = seen(config)
+    for layer in ("ctdb", "samba", "addresses"):
+        facts = with_layer(facts, layer, Layer.DOWN, nodes=(OTHER,))
+    assert promises(config, facts)[f"{ONE} dies"] is None
+    assert promises(config, seen(config))[f"{ONE} dies"]

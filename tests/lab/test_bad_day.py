@@ -203,8 +203,10 @@ def test_a_port_with_a_small_mtu_is_the_cause_in_all_outputs(finished, writer):
     pair.lab.run(N1, "dd if=/dev/urandom of=/srv/files/files/large bs=1M count=20 conv=fsync", check=True)
     subprocess.run([*set_port, "1200"], check=True)
     print(said := type_here(pair, "orchestrate up", 900))
-    assert (said.code != 0, "MTU" in said.err, "MTU" in read_status(pair)["verdict"]["text"]) == (True, True, True)
+    assert (said.code != 0, "lower the MTU" in said.err) == (True, True)
+    assert "lower the MTU" in read_status(pair)["advice"]["task"]["words"]
     pair.both(f"{set_nodes} 1200")
+    until(lambda: "MTU" not in read_status(pair)["verdict"]["text"], "the alarm ends", 15)
     obey(pair, writer)
     subprocess.run([*set_port, "1500"], check=True)
     pair.both(f"{set_nodes} 1500")

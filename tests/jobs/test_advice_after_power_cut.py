@@ -1,4 +1,4 @@
-"""After a power cut in the middle of a repair, `status` does not advise mounting the file system."""
+"""After a power cut in the middle of a repair or of work on the disks, `status` advises finishing it."""
 
 import io
 
@@ -26,3 +26,11 @@ def test_the_safe_choice_finishes_the_repair(tmp_path):
     print_status_of(config, facts, text, brief=True)
     assert "half repaired" in text.getvalue()
     assert "maintenance off" not in text.getvalue()
+
+
+def test_work_on_the_disks_is_finished_although_the_pair_serves_again(tmp_path):
+    config, job = loaded(tmp_path), evolve(JOB, kind=JobKind.DISKS, arguments=())
+    facts = facts_of(config)
+    assert next_step(goal_of(config), facts) is None
+    facts = facts.with_node(evolve(facts.node(ONE), jobs=(JobRecord(job.record_name, 1, job),)))
+    assert str(next_step(goal_of(config), facts)) == "to finish the work on the disks: orchestrate up"
