@@ -43,6 +43,7 @@ class Outputs:
     scene: object
     terminal: Terminal
     pages: object
+    front_cable: object = None
     words: dict = field(factory=dict)
     troubles: set = field(factory=set)
     competing: list = field(factory=list)
@@ -135,7 +136,11 @@ def _on_nodes(*, witness):
             await pair.scene.brought_up()
             await until_whole(pair)
             terminal = Terminal(pair.world, pair.world.config, folder)
-            await act(Outputs(pair.scene, terminal, lambda: [one.shown for one in pair.supervisors if one.shown]))
+            await act(
+                Outputs(
+                    pair.scene, terminal, lambda: [one.shown for one in pair.supervisors if one.shown], pair.front_cable
+                )
+            )
 
         play_on_nodes(seed, live, on_nodes_config(witness=witness))
 

@@ -125,7 +125,12 @@ class NodePrograms:
             }
         if call == "plan_restore":
             self.last_plan = more
-            job = {"backup": more["backups"][-1], "is_copy": False, "planned_at": time.time_ns()}
+            job = {
+                "backup": more["backups"][-1],
+                "is_copy": False,
+                "with_old_rights": False,
+                "planned_at": time.time_ns(),
+            }
             return {"outcome": "planned", "job": job, "changes": CHANGES, "free_bytes": 9 * GIB}
         if call == "restore_result":
             return CHANGES

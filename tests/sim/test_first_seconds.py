@@ -48,17 +48,15 @@ def test_a_cut_replication_cable_asks_for_nothing_until_a_node_has_gone_on(tmp_p
     on_pair(pair, tmp_path, act)
 
 
-@pytest.mark.parametrize("pair", FILE_SERVERS[1:])
-def test_a_node_that_loses_its_clients_network_is_not_to_be_fenced_by_hand(tmp_path, pair):
+def test_no_page_says_to_act_while_a_node_without_its_clients_network_is_replaced(tmp_path):
     async def act(outputs):
         async with outputs.followed():
-            outputs.scene.world.management(0, works=False)
-            outputs.scene.stack.alone = {0}
+            outputs.front_cable(0, works=False)
             await sleep(70)
-        assert not [one for one in outputs.requests if " fence" in one.text or one.about == "outlook"]
+        assert {one.asks for one in outputs.words if one.about == "outlook"} == {False}
         assert outputs.scene.world.drbd.volumes[0].half(1).primary
 
-    on_pair(pair, tmp_path, act)
+    on_pair("on the nodes", tmp_path, act)
 
 
 @pytest.mark.parametrize("pair", FILE_SERVERS)
