@@ -56,9 +56,9 @@ def reach_verdict(pair: Forecaster, alarms: Iterable[Problem], probed: Iterable[
     if cause is not None and cause.kind is SPLIT_BRAIN and repairs_itself and cause.about not in repair.recovers:
         advice, repairs_itself = cause.advice, False
     serving, data = summarize_serving(goal, facts), cluster_data_safety(goal, facts)
-    is_link_bad = cause is not None and cause.kind in (LARGE_PACKETS_LOST, PACKETS_LOST)
-    if cause is not None and is_link_bad and serving.nodes and data.copies is CopiesState.COPYING:  # it would never end
-        advice, repairs_itself = cause.advice, False
+    only_copies = bool(serving.nodes) and data.copies is CopiesState.COPYING
+    if cause is not None and cause.kind in (LARGE_PACKETS_LOST, PACKETS_LOST) and only_copies:
+        advice, repairs_itself = cause.advice, False  # that copy would never end
     return Verdict(serving, data, cause, tuple(map(_without_rule, others)), problems, repairs_itself, advice)
 
 

@@ -66,11 +66,12 @@ def next_step(goal: Goal, facts: ClusterFacts, ledger: RunLedger | None = None) 
 def _repair_before_start(advice: Advice | None, facts: ClusterFacts) -> Advice | None:
     """`up` would mount a file system whose repair has not ended."""
     seen = seen_job(facts, JobKind.FSCK_REPAIR)
-    if seen is None or (advice is not None and advice.command != UP):
+    if seen is None or (advice is not None and advice.command[:2] != UP):
         return advice
     if seen.runs or advice is None:
         return seen.advice
-    risky = Advice("to serve without it", UP, cost="A file system that is half repaired can lose more files")
+    cost = ". ".join(filter(None, ("A file system that is half repaired can lose more files", advice.cost)))
+    risky = Advice("to serve without finishing the repair", advice.command, cost=cost)
     return evolve(seen.advice, first=advice.first, otherwise=advice.otherwise or risky)
 
 

@@ -138,14 +138,14 @@ def test_a_write_that_nobody_flushes_is_lost(pair):
 
 
 def test_each_pool_has_what_nfs_has_confirmed(pair):
-    pair.apply('\n[export.work]\nwrite = ["10.99.0.0/24"]\n')
-    pair.lab.run(CLIENT, "mount --mkdir -t nfs -o vers=4.2 10.99.0.50:/srv/files/work /nfs", check=True, timeout=300)
+    pair.apply('\n[export.plans]\nwrite = ["10.99.0.0/24"]\n')
+    pair.lab.run(CLIENT, "mount --mkdir -t nfs -o vers=4.2 10.99.0.50:/srv/files/plans /nfs", check=True, timeout=300)
     pair.lab.run(CLIENT, f"dd if=/dev/urandom of=/nfs/file bs=1M count={FILE_MIB} conv=fsync", check=True, timeout=300)
     day.take_version(pair)
     for number in islice(NUMBERS, 3):
         pair.lab.run(CLIENT, f"python3 - /nfs/file {number}", stdin=BY_NFS, check=True)
         copy_disks(pair)
-        assert not nodes_without(pair, f"cut{number}x", "../work/file")
+        assert not nodes_without(pair, f"cut{number}x", "../plans/file")
     pair.lab.run(CLIENT, "umount /nfs", check=True)
 
 

@@ -12,7 +12,7 @@ show_node_symptoms() {
 	heading damage
 	for record in "$DAMAGE_DIR"/*; do [ ! -r "$record" ] || cat "$record"; done
 }
-show_system_room() { ! is_installed df || { heading system-room; df -Pk "$STATE" /run /tmp 2>/dev/null; }; }
+show_system_room() { ! is_installed df || { heading system-room; df -Pk "$STATE" /run 2>/dev/null; }; }
 mark_kernel_log() { printf '%s\n' "$1" >/dev/kmsg; } # TEXT
 record_damage() { # RESOURCE TEXT
 	mkdir -p "$DAMAGE_DIR" && printf '%s\n' "$2" >"$DAMAGE_DIR/.$$" && sync "$DAMAGE_DIR/.$$" && mv "$DAMAGE_DIR/.$$" "$DAMAGE_DIR/$1" && sync "$DAMAGE_DIR"
