@@ -154,6 +154,14 @@ def test_a_withdrawn_right_ends_in_all_versions_until_that_is_undone(office):
     assert (office.reads("public/salaries"), office.reads("hr/contract")) == (True, False)
 
 
+def test_a_path_that_is_hidden_during_a_restore_stays_readable_for_it(office):
+    office.mount(LATER)
+    script = f"from orchestrator.subjects.versions import places; print(places.whole_version('files', {LATER}))"
+    read_by_restore = office.python(office.first, script).strip()
+    office.says("versions", "hide", "described/hr")
+    assert office.first.read(f"{read_by_restore}/all/hr/contract") == "secret\n"
+
+
 def test_any_name_is_hidden_and_the_printed_command_shows_it_again(office):
     for name in ODD_NAMES:
         said = office.says("versions", "hide", f"described/{name}")

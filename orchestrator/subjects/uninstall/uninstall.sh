@@ -37,6 +37,7 @@ remove_paths() { # PATTERN...
 	local pattern
 	# shellcheck disable=SC2086 # patterns
 	for pattern; do rm -rf $pattern || return; done
+	rm -rf --one-file-system /run/orchestrate-versions/.whole
 	rmdir /etc/orchestrate "$STATE" /run/orchestrate-versions/* /run/orchestrate-versions /etc/systemd/system/*.service.d 2>/dev/null # those that are empty now
 	[ ! -d /run/systemd/system ] || systemctl daemon-reload
 }

@@ -55,15 +55,10 @@ def _paths_to_cover(mount: str, at: int) -> list[Names]:
 def place_to_mount(mount: str, at: int) -> Iterator[Path]:
     """Yield the folder on which to mount a version, so that its hidden paths are never open. Raises NodeError and
     OSError."""
-    version = places.version_folder(mount, at)
-    with covers.changing():
-        if not (hidden := _paths_to_cover(mount, at)):
-            yield version
-            return
-        with covers.prepared_aside(version) as aside:
-            yield aside
-            covers.keep_whole(aside, places.whole_folder(mount, at))
-            covers.cover(aside, hidden)
+    with covers.changing(), covers.prepared_aside(places.version_folder(mount, at)) as aside:
+        yield aside
+        covers.keep_whole(aside, places.whole_folder(mount, at))
+        covers.cover(aside, _paths_to_cover(mount, at))
 
 
 @covers.changing()
@@ -85,8 +80,7 @@ def follow_list() -> None:
 
 def _follow(mount: str, at: int, hidden: list[Names]) -> None:
     version = places.version_folder(mount, at)
-    if hidden:
-        covers.keep_whole(version, places.whole_folder(mount, at))
+    covers.keep_whole(version, places.whole_folder(mount, at))
     covers.cover(version, hidden)
     for names in covers.covered_paths(version, mount_points()):
         if not any(len(names) == len(one) and covers.is_within(names, one) for one in hidden):

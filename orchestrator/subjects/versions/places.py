@@ -16,7 +16,8 @@ PROGRAM = f"{PLACES['PROGRAM_FOLDER']}/orchestrate"
 MOUNTS_DIR = Path("/run/orchestrate-versions")
 """/NAME/@GMT-TIME. smbd enters it as the client's user, so it is not in the folder of our records."""
 WHOLE = ".whole"
-"""A folder in MOUNTS_DIR for root alone. /NAME/@GMT-TIME: a version with its hidden paths, if any are hidden."""
+"""A folder in MOUNTS_DIR for root alone. /NAME/@GMT-TIME: a version with its hidden paths. Each version is there from the
+start, because a path can be hidden while a restore reads it."""
 
 NOTES_DIR = Path(RUN, "versions")
 REPORT_FILE = NOTES_DIR / "report"  # UPTIME JSON
