@@ -5,8 +5,10 @@ from unittest import mock
 
 import pytest
 
+from orchestrator.subjects.flusher.on_node import settings
 from orchestrator.subjects.flusher.on_node.flushing import MountFlusher
 from orchestrator.subjects.flusher.on_node.listener import ReportListener
+from orchestrator.subjects.flusher.on_node.spool import MOST_HELD_LINES
 
 TIMES = "|".join(["Thu Jan  1 00:00:01 1970 UTC"] * 4)
 NEW_FILE = ["fsetxattr|ok|{file}|user.DOSATTRIB", "fsetxattr|ok|{file}|security.NTACL", "fset_nt_acl|ok|{file} []"]
@@ -55,3 +57,25 @@ def flushes_of(tmp_path, lines, **how):
         listener.written(7, text.encode(), released.release)
         assert released.acquire(timeout=60)
     return flushes
+
+
+def test_a_read_is_spooled_only_with_the_next_change_and_keeps_its_place(tmp_path):
+    listener, spool = ReportListener(mock.Mock(**{"settings.audits": True}), []), tmp_path / "spool"
+    opens = [f"create_file|ok|{access}|file|open|/srv/a" for access in ("0x120089", "0x80", "0x10080")]
+    first, second, to_delete = (
+        f"[2027/01/10, 1] do_log\n  orchestrate|7|anna|::1|pc|{one}\n".encode() for one in opens
+    )
+    with mock.patch.object(settings, "SPOOL_FILE", spool):
+        for line in (first, second):
+            listener.written(7, line, release := mock.Mock())
+            assert (release.call_count, spool.exists()) == (1, False)
+        listener.written(7, to_delete, release)
+        assert spool.read_bytes() == first + second + to_delete
+        for _ in range(MOST_HELD_LINES):
+            listener.written(7, first, release)
+        assert spool.read_bytes().count(first) == 1 + MOST_HELD_LINES
+
+
+def test_a_name_cannot_make_a_change_look_like_a_read(tmp_path):
+    line = "unlinkat|ok|{top}/orchestrate|7|anna|10.0.0.7|pc|create_file|ok|0x80|file|open|"
+    assert flushes_of(tmp_path, [line], has_dirsync=False, has_cache=False) == [0]

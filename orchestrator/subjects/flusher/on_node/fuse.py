@@ -48,6 +48,7 @@ class LogFileSystem:
 
     def __init__(self, file: Path, listener: Listener) -> None:
         self._name, self._listener, self._numbers = file.name, listener, itertools.count(ROOT + 1)
+        self._buffer = memoryview(bytearray(2 * LONGEST_WRITE_BYTES))
         file.parent.mkdir(0o700, parents=True, exist_ok=True)
         self.device = os.open("/dev/fuse", os.O_RDWR | os.O_NONBLOCK)
         # smbd opens the file as root, but writes to it as the client's user
@@ -58,7 +59,7 @@ class LogFileSystem:
     def serve_next(self) -> None:
         """Answer the request that `device` has, or hand it to the listener."""
         try:
-            request = os.read(self.device, 2 * LONGEST_WRITE_BYTES)
+            request = bytes(self._buffer[: os.readv(self.device, [self._buffer])])
         except BlockingIOError:  # a killed process has taken its request back
             return
         _, opcode, unique, node, _, _, pid, _ = REQUEST_HEAD.unpack_from(request)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import queue
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -12,9 +13,8 @@ from orchestrator.subjects.flusher.on_node import reports, settings
 from orchestrator.subjects.flusher.on_node.flushing import Change, MountFlusher
 from orchestrator.subjects.flusher.on_node.fuse import Release
 from orchestrator.subjects.flusher.on_node.keeper import Keeper
+from orchestrator.subjects.flusher.on_node.spool import SpoolWriter
 
-MOST_SPOOLED_BYTES = 16 << 20
-"""The spool is in memory. Its reader frees what it has read."""
 INDENT = b"  "
 """Samba writes it before each line of a message, and not before the line with the time."""
 
@@ -38,11 +38,12 @@ class ReportListener:
         self._keeper, self._began_at = keeper, time.time()
         self._flushers = sorted(flushers, key=lambda one: len(one.mount), reverse=True)
         self._processes: dict[int, _Process] = {}
+        self._spool, self._threads = SpoolWriter(), _Threads()
 
     def looked_up(self, pid: int, name: str, release: Release) -> None:
         """A process asks for a name that does not exist."""
         if name == settings.HOOK_FILE.name:
-            _release_after(self._keeper.check_loader, pid, release)
+            self._release_after(self._keeper.check_loader, pid, release)
         else:
             release()
 
@@ -58,20 +59,32 @@ class ReportListener:
             release()
         else:
             del self._processes[pid]
-            _release_after(self._keeper.check_closer, pid, release)
+            self._release_after(self._keeper.check_closer, pid, release)
 
     def written(self, pid: int, data: bytes, release: Release) -> None:
         """An smbd reports what it has done for a client."""
+        if reports.is_open_for_reading(data):
+            release()
+            self._note_reading(self._process(pid), data)
+        else:
+            self._hear_report(pid, data, release)
+
+    def _note_reading(self, process: _Process, data: bytes) -> None:
+        process.writes_to, process.flushed, process.was_spooled = None, None, self._keeper.settings.audits
+        if process.was_spooled:
+            self._spool.hold(data)
+
+    def _hear_report(self, pid: int, data: bytes, release: Release) -> None:
         report = reports.parse_report(os.fsdecode(data))
         process = self._process(pid)
         if report is None:
             if process.was_spooled and data.startswith(INDENT):
-                _spool(f"{reports.CONTINUED}{pid}|".encode() + data.removeprefix(INDENT))
+                self._spool.append(f"{reports.CONTINUED}{pid}|".encode() + data.removeprefix(INDENT))
             release()
             return
         process.was_spooled = self._keeper.settings.audits and report.operation in reports.AUDITED_OPERATIONS
         if process.was_spooled:
-            _spool(data)
+            self._spool.append(data)
         if report.access & reports.RIGHT_TO_SET_ACL:
             process.opened_at = time.time()
         if report.operation == "create_file":
@@ -97,19 +110,28 @@ class ReportListener:
         found = (one for one in self._flushers if path.startswith(one.mount))
         return next((one for one in found if path[len(one.mount) :][:1] in ("", "/", "|", " ", ":")), None)
 
+    def _release_after(self, check: Callable[[int], None], pid: int, release: Release) -> None:
+        def run() -> None:
+            check(pid)
+            release()
 
-def _spool(data: bytes) -> None:
-    spool = os.open(settings.SPOOL_FILE, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
-    try:
-        if os.fstat(spool).st_blocks * 512 < MOST_SPOOLED_BYTES:
-            os.write(spool, data.rstrip(b"\n") + b"\n")
-    finally:
-        os.close(spool)
+        self._threads.start(run)
 
 
-def _release_after(check: Callable[[int], None], pid: int, release: Release) -> None:
-    def run() -> None:
-        check(pid)
-        release()
+class _Threads:
+    """Starts each job at once, in a thread that is used again. Unlike in a ThreadPoolExecutor, an exception ends that
+    thread, and so the flusher."""
 
-    threading.Thread(target=run, daemon=True).start()
+    def __init__(self) -> None:
+        self._jobs: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
+        self._idle = threading.Semaphore(0)
+
+    def start(self, job: Callable[[], None]) -> None:
+        self._jobs.put(job)
+        if not self._idle.acquire(blocking=False):
+            threading.Thread(target=self._work, daemon=True).start()
+
+    def _work(self) -> None:
+        while True:
+            self._jobs.get()()
+            self._idle.release()

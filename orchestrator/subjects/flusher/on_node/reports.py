@@ -37,6 +37,9 @@ RIGHT_TO_SET_ACL = 0x40000 | 0x80000 | 0x01000000 | 0x02000000 | 0x10000000
 """WRITE_DAC, WRITE_OWNER, ACCESS_SYSTEM_SECURITY, MAXIMUM_ALLOWED and GENERIC_ALL of [MS-SMB2] 2.2.13.1."""
 RIGHT_TO_WRITE = 0x2 | 0x4 | 0x10000000 | 0x40000000
 """FILE_WRITE_DATA, FILE_APPEND_DATA, GENERIC_ALL and GENERIC_WRITE. Samba flushes such a file at its close."""
+RIGHT_TO_READ = 0x1 | 0x8 | 0x20 | 0x80 | 0x20000 | 0x100000 | 0x20000000 | 0x80000000
+"""Those to read data, attributes and the ACL, to execute, SYNCHRONIZE, GENERIC_EXECUTE and GENERIC_READ."""
+OPEN_LINE = re.compile(rf"[^|]*{MARK}(?:\|[^|]*){{4}}\|create_file\|ok\|0x([0-9a-f]+)\|\w+\|open\|".encode())
 
 
 class Report(NamedTuple):
@@ -58,6 +61,12 @@ class Report(NamedTuple):
     def only_opens(self) -> bool:
         """Whether this is an open that has neither made nor emptied a file."""
         return self.disposition == "open"
+
+
+def is_open_for_reading(data: bytes) -> bool:
+    """Whether one write to Samba's log reports an open that can change nothing. Most do, so this has to be quick."""
+    found = OPEN_LINE.match(data)
+    return found is not None and not int(found[1], 16) & ~RIGHT_TO_READ
 
 
 def parse_report(text: str) -> Report | None:
