@@ -36,7 +36,7 @@ from orchestrator.text.read_shell_scripts import read_scripts
 from orchestrator.transport import CommandExited, CommandNotSent, Transport, TransportFailure
 from states.model.supervisor_status import LOCK_EXPIRES_SECONDS
 
-SWEEP_SCRIPT = f"{UNIT_NAMES_SCRIPT}\n{records.SCRIPT}\n{read_scripts('node/follow/sweep.sh')}"
+SWEEP_SCRIPT = f"{UNIT_NAMES_SCRIPT}\n{records.SCRIPT}\n{read_scripts('node/smb_sessions.sh', 'node/follow/sweep.sh')}"
 FOLLOW_SCRIPT = read_scripts("node/follow/probe_inputs.sh", "node/follow/follow.sh")
 SCRIPT = f"{SWEEP_SCRIPT}\n{FOLLOW_SCRIPT}"
 BEST_SHELL = 'if command -v bash >/dev/null 2>&1; then exec bash -c "$@"; fi; exec sh -c "$@"'

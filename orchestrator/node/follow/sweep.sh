@@ -1,7 +1,7 @@
-# What announces nothing, compared again and again with builtins alone: nothing in here forks. Each line that is said begins
+# What announces nothing, compared again and again with builtins alone: only a count of many sessions forks. Each line that is said begins
 # with "==", and is said when it is not what was said last. Arguments of `sweep`: none; $services are systemd's units, or where
 # there is no systemd the names of processes; $places are where services are mounted.
-# Needs: node/look_supervisor_lock.sh
+# Needs: node/look_supervisor_lock.sh node/smb_sessions.sh
 told() { printf '==%s\n' "$*" || exit 0; } # whoever listened has gone
 
 sweep() { sweep_records; sweep_kernel; } # after `load_now`
@@ -183,12 +183,18 @@ heartbeat() { # SECONDS: how busy the node is, and that it lives. Sessions are c
 	told beat "$uptime" "$averages" "$open" "${activity:--}"
 }
 
-sessions_now() { # into $open: established connections to port 445, hexadecimal 01BD
-	open=0 counted=$told_beat
+sessions_now() { # into $open: as `sessions`. A shell makes the kernel search its whole table again for each line, so it reads only a few
+	open=0 counted=$told_beat lines=0
 	for table in /proc/net/tcp /proc/net/tcp6; do
 		[ -r $table ] || continue
 		while read -r _ here _ state _; do
 			case $here/$state in *:01BD/01) open=$((open + 1)) ;; esac
+			lines=$((lines + 1))
+			[ $lines -lt 60 ] || { many_sessions_now; return; }
 		done <$table
 	done
+}
+many_sessions_now() {
+	open=0 own_processes=$((own_processes + 2))
+	for lines in $(sessions); do open=$((open + lines)); done
 }

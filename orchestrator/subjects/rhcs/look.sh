@@ -1,6 +1,6 @@
 # The layers of Fedora 14 and RHEL 6, after the looks of the modern profile: what is asked another way there is replaced.
 # No `service NAME status`: processes, cman_tool and fence_tool, /sys and /proc/mounts are asked instead.
-# Needs: node/look.sh subjects/cluster/look.sh subjects/fencing/look.sh subjects/samba/look.sh
+# Needs: node/look.sh node/smb_sessions.sh subjects/cluster/look.sh subjects/fencing/look.sh
 all_processes() { # into $processes: the names of all that runs, as the kernel has them
 	processes=' '
 	for stat in /proc/[0-9]*/stat; do

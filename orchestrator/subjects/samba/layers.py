@@ -74,7 +74,7 @@ SUBJECT = Subject(
     layers={
         "samba": evolve(SMBD, scripts=("subjects/samba/modules.sh",)),
     },
-    look_script=read_scripts("subjects/samba/answers.sh", "subjects/samba/look.sh"),
+    look_script=read_scripts("node/smb_sessions.sh", "subjects/samba/answers.sh", "subjects/samba/look.sh"),
     act_script=read_scripts("subjects/samba/act.sh"),
     look_calls=_look_calls,
     files=files.samba_files,

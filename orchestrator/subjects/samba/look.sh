@@ -1,5 +1,5 @@
 # What smbd says, and which shares lie in the shared file systems.
-# Needs: layers/look.sh node/look.sh subjects/samba/answers.sh
+# Needs: layers/look.sh node/look.sh node/smb_sessions.sh subjects/samba/answers.sh
 look_samba() {
 	smb_port=''
 	if running smbd; then say sessions; sessions; smbd_listens || say smbd-deaf; fi
@@ -13,10 +13,6 @@ smbd_is_unclustered() {
 		[ "$line" != 'clustering = yes' ] || { timeout -k 1 5 grep -qs '/locking[.]tdb$' "/proc/$smbd_pid/maps"; return; }
 	done </etc/samba/orchestrate.conf
 	return 1
-}
-
-sessions() { # connections that are established to port 445 (hexadecimal 01BD): a count for IPv4, and one for IPv6
-	grep -shc ': [0-9A-F]*:01BD [0-9A-F:]* 01 ' /proc/net/tcp /proc/net/tcp6
 }
 
 shares_below() { # MOUNT...: SHARE|MODULES. A shell reads byte by byte, so grep drops the other lines
