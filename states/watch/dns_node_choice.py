@@ -7,9 +7,13 @@ node that is only slow to answer stays in the name.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from ipaddress import ip_address
+
 from attrs import field, frozen
 
 from states.health.usability import is_given_up_by_frozen_peer
+from states.machines.addresses import address_holders
 from states.model.facts import ClusterFacts
 from states.model.quorum import is_primary_without_quorum
 from states.watch.cluster_snapshot import ClusterSnapshot, NodeLoad
@@ -33,12 +37,14 @@ class LoadLimits:
 class PublishedNodesChoice:
     """The nodes that were chosen for a DNS name, with the reasons. `nodes`: those whose addresses the name is to have,
     in the order of the configuration. `heavy`: those too loaded at present. `out`: each node that is not among `nodes`,
-    and why. `but`: why `nodes` are not just those that are well; "" if they are."""
+    and why. `but`: why `nodes` are not just those that are well; "" if they are. `spared`: those that serve, and are
+    to get no new clients."""
 
     nodes: tuple[str, ...]
     heavy: frozenset[str] = field(default=frozenset())
     out: tuple[tuple[str, str], ...] = ()
     but: str = ""
+    spared: frozenset[str] = field(default=frozenset())
 
 
 def choose_nodes_to_publish(
@@ -66,7 +72,7 @@ def choose_nodes_to_publish(
     spared = {node: _why_no_new_clients(node, snapshot, heavy) for node in able}
     best = [node for node in able if not spared[node]]
     if best:
-        return _build_published_nodes_choice(best, {**found, **spared}, heavy)
+        return _build_published_nodes_choice(best, {**found, **spared}, heavy, able=able)
     if able:
         kept = [node for node in able if node not in snapshot.maintenance] or able  # one that is only busy goes first
         return _build_published_nodes_choice(
@@ -74,6 +80,7 @@ def choose_nodes_to_publish(
             {**found, **spared},
             heavy,
             f"there is no other: {'; '.join(f'{node}: {spared[node]}' for node in kept)}",
+            able=able,
         )
     blind = not any(snapshot.facts.node(node).reachable for node in found)
     if not keep_last and not blind:
@@ -90,10 +97,18 @@ def choose_nodes_to_publish(
 
 
 def _build_published_nodes_choice(
-    nodes: list[str], reasons: dict[str, str], heavy: frozenset[str], but: str = ""
+    nodes: list[str], reasons: dict[str, str], heavy: frozenset[str], but: str = "", able: Iterable[str] = ()
 ) -> PublishedNodesChoice:
     left = tuple((node, reason) for node, reason in reasons.items() if node not in nodes)
-    return PublishedNodesChoice(tuple(nodes), heavy, left, but)
+    return PublishedNodesChoice(tuple(nodes), heavy, left, but, frozenset(able).difference(nodes))
+
+
+def choose_moving_addresses(addresses: Iterable[str], facts: ClusterFacts, choice: PublishedNodesChoice) -> set[str]:
+    """Choose among the addresses that ctdb moves. One that a spared node has is left out, if a chosen node has another
+    one of its IP version. The address of a failed node stays, because it is about to move."""
+    holders, every = address_holders(facts), set(addresses)
+    served = {ip_address(one).version for one in every if holders.get(one) in choice.nodes}
+    return {one for one in every if holders.get(one) not in choice.spared or ip_address(one).version not in served}
 
 
 def _is_waiting_for_fence(facts: ClusterFacts, name: str) -> bool:

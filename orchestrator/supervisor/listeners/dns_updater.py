@@ -8,6 +8,7 @@ slow server. Failures are reported and retried, and never reach the supervisor.
 from __future__ import annotations
 
 import math
+from ipaddress import ip_address
 from typing import Any
 
 import anyio
@@ -27,7 +28,12 @@ from orchestrator.names.create import create_back_end
 from states.model.problem import Problem, ProblemKind, Severity
 from states.model.remedy import Advice, ManualTask, ManualTaskKind
 from states.watch.cluster_snapshot import ClusterSnapshot
-from states.watch.dns_node_choice import LoadLimits, PublishedNodesChoice, choose_nodes_to_publish
+from states.watch.dns_node_choice import (
+    LoadLimits,
+    PublishedNodesChoice,
+    choose_moving_addresses,
+    choose_nodes_to_publish,
+)
 
 NAMES_NOT_PUBLISHED = ProblemKind("names-not-published", Severity.WARNING, only_leader_knows=True)
 RETRY_SECONDS = (0.5, 1.0, 2.0, 5.0, 10.0)
@@ -46,12 +52,13 @@ class DnsUpdater:
         self._log = log
         self._where = where if where is not None else create_back_end(config)
         self._addresses = client_addresses_by_node(config)
-        self._ours = our_addresses(config)
+        self._ours, self._have_moving_addresses = our_addresses(config), bool(config.samba.addresses)
+        self._wanted: frozenset[Address] = frozenset()
         self._limits = LoadLimits(section.load_high, section.load_low, section.sessions_high, section.sessions_low)
         self._snapshot: ClusterSnapshot | None = None
         self._choice: PublishedNodesChoice | None = None
         self._changed = anyio.Event()
-        self._published: tuple[str, ...] | None = None
+        self._published: frozenset[Address] | None = None
         self._failures = 0
         self.alarms: tuple[Problem, ...] = ()
         self.counts = {"names_updates": 0, "names_failures": 0}
@@ -64,12 +71,13 @@ class DnsUpdater:
             if first:
                 self._wake_update_loop()  # what is published can be told apart from now on
             return
-        if self._choice is None or choice.nodes != self._choice.nodes:
+        wanted = self._addresses_for(choice, snapshot)
+        if self._choice is None or (choice.nodes, wanted) != (self._choice.nodes, self._wanted):
             self._log.info(
                 "names", name=self._section.name, nodes=list(choice.nodes), out=dict(choice.out), but=choice.but
             )
             self._wake_update_loop()
-        self._choice = choice
+        self._choice, self._wanted = choice, wanted
 
     def _wake_update_loop(self) -> None:
         self._changed.set()
@@ -90,15 +98,17 @@ class DnsUpdater:
                 await self._adopt_published_addresses()
                 if self._choice is None:
                     return math.inf
-            choice = self._choice
-            await self._where.publish_records(self._records_for_choice(choice))
+            choice, wanted, section = self._choice, self._wanted, self._section
+            await self._where.publish_records(
+                AddressRecordUpdate(section.name, section.ttl, wanted, self._ours - wanted)
+            )
         except NamePublishError as error:
             return self._record_failure(error)
         except Exception as error:  # noqa: BLE001 - whatever went wrong, the name is not published, and somebody has to be told
             self._log.warning("names_broken", name=self._section.name, exc_info=True)
             seen = f"the back end {self._section.backend} ended with {type(error).__name__}: {error}"
             return self._record_failure(NamePublishError(seen, "this is a bug in orchestrate: see its log"))
-        return self._record_success(choice)
+        return self._record_success(choice, wanted)
 
     async def _adopt_published_addresses(self) -> None:
         """Read the addresses that are published now. If no node serves, the last one has to stay."""
@@ -113,23 +123,23 @@ class DnsUpdater:
             self._choice = PublishedNodesChoice(there)
             self.on_snapshot(self._snapshot)
 
-    def _records_for_choice(self, choice: PublishedNodesChoice) -> AddressRecordUpdate:
-        wanted: frozenset[Address] = frozenset().union(
-            *(self._addresses.get(node, frozenset()) for node in choice.nodes)
-        )
-        return AddressRecordUpdate(self._section.name, self._section.ttl, wanted, self._ours - wanted)
+    def _addresses_for(self, choice: PublishedNodesChoice, snapshot: ClusterSnapshot) -> frozenset[Address]:
+        of_nodes = frozenset(one for node in choice.nodes for one in self._addresses.get(node, ()))
+        if self._have_moving_addresses:
+            return frozenset(map(ip_address, choose_moving_addresses(map(str, of_nodes), snapshot.facts, choice)))
+        return of_nodes
 
-    def _record_success(self, choice: PublishedNodesChoice) -> float:
-        if self._failures or choice.nodes != self._published:
+    def _record_success(self, choice: PublishedNodesChoice, wanted: frozenset[Address]) -> float:
+        if self._failures or wanted != self._published:
             self._log.info(
                 "names_published",
                 name=self._section.name,
                 nodes=list(choice.nodes),
                 after_failures=self._failures,
-                addresses=[str(one) for one in sorted_addresses(self._records_for_choice(choice).wanted)],
+                addresses=[str(one) for one in sorted_addresses(wanted)],
             )
         pause = REPUBLISH_SOON_SECONDS if self._failures else REPUBLISH_SECONDS
-        self._published, self._failures, self.alarms = choice.nodes, 0, ()
+        self._published, self._failures, self.alarms = wanted, 0, ()
         self.counts["names_updates"] += 1
         return pause
 
