@@ -8,7 +8,7 @@ from ipaddress import ip_interface
 from orchestrator.config import Config
 from orchestrator.subjects.exports.validate import path_to_mount
 from states.health.serving_summary import list_names
-from states.machines.addresses import address_holders, recorded_move
+from states.machines.addresses import address_holders, node_awaiting_failback, recorded_move
 from states.model.address_move import ADDRESSES_LAYER
 from states.model.facts import ClusterFacts
 from states.model.state_enums import Layer
@@ -33,7 +33,7 @@ def address_lines(config: Config, facts: ClusterFacts) -> Iterator[str]:
     """Yield the lines that say where the addresses are, and how to undo a move."""
     holders = _holder_of_each_address(config, facts)
     nodes = (node for node in config.storage_nodes if node in holders.values())
-    each = [f"{node} has {list_names(one for one in holders if holders[one] == node)}." for node in nodes]
+    each = [_describe_holder(facts, node, [one for one in holders if holders[one] == node]) for node in nodes]
     states = {facts.node(node).layer(ADDRESSES_LAYER).state for node in config.storage_nodes}
     unheld = " or ".join(one for one in holders if holders[one] is None)
     if unheld and (each or Layer.UP in states):  # otherwise the layer's own state says it
@@ -45,9 +45,20 @@ def address_lines(config: Config, facts: ClusterFacts) -> Iterator[str]:
         yield moved
 
 
+def _describe_holder(facts: ClusterFacts, node: str, addresses: list[str]) -> str:
+    count = facts.node(node).sessions
+    clients = f", with {count} SMB session{'s' * (count != 1)}" if count else ""
+    return f"{node} has {list_names(addresses)}{clients}."
+
+
 def describe_move(config: Config, facts: ClusterFacts) -> str:
-    """The move that is in force, with the command that ends it; "" if there is none."""
+    """Why a node that serves has no address, with the command that ends that; "" if there is no such node."""
     emptied = recorded_move(facts).node
+    if not emptied and (waiting := node_awaiting_failback(facts)):
+        return (
+            f"{waiting} gets its addresses back when no client would lose an open file by that. "
+            "To move them now: orchestrate move --back"
+        )
     if not (emptied and config.samba.addresses):
         return ""
     other = next(name for name in config.storage_nodes if name != emptied)

@@ -76,6 +76,7 @@ RECORD_PATHS = {
     "VERSION_FILE": f"{RUN}/version",  # .PROGRAM: the installed one; .PROGRAM.running: PID VERSION
     "CTDB_RELOAD_FILE": f"{RUN}/ctdb-reload",  # empty; until ctdb has read its new addresses
     "ADDRESSES_MOVED_FILE": f"{STATE}/addresses-moved",  # NODE ADDRESS... [no-smb|no-nfs]; until `move --back`
+    "FAILBACK_WAITS_FILE": f"{RUN}/failback-waits",  # empty; while a client would lose a file if addresses came back here
     "CTDB_CONNECTIONS_FILE": f"{STATE}/ctdb-connections",  # lines CLIENT SERVER, each ADDRESS:PORT; until they change
     "CTDB_MERGE_FILE": f"{STATE}/ctdb-merge",  # empty; until ctdb has the users of this node's plain Samba
     "CTDB_NAME_FILE": f"{STATE}/ctdb-name",  # the `name` of [samba] that has the SID, or "-"

@@ -18,7 +18,7 @@ from states.model.step_effects import PlannedStep
 
 
 def _after_record(planned: PlannedStep) -> ClusterFacts:
-    fact = evolve(planned.node.layer(ADDRESSES_LAYER), moved=planned.step.arguments(AddressMove))
+    fact = evolve(planned.node.layer(ADDRESSES_LAYER), moved=planned.step.arguments(AddressMove), failback_waits=False)
     return planned.facts.with_node(planned.node.with_layer(fact))
 
 
@@ -93,14 +93,28 @@ def unreached_node(facts: ClusterFacts) -> str:
     return move.node if move.unreached else ""
 
 
+def node_awaiting_failback(facts: ClusterFacts) -> str:
+    """The node that has come back, and gets no address while a client would lose an open file; "" if there is none."""
+    return next(
+        (node.name for node in facts.nodes if node.reachable and node.layer(ADDRESSES_LAYER).failback_waits), ""
+    )
+
+
+def returning_node(facts: ClusterFacts) -> str:
+    """The node that would get addresses by `move --back`; "" if there is none."""
+    return recorded_move(facts).node or node_awaiting_failback(facts)
+
+
 def address_holders(facts: ClusterFacts) -> dict[str, str]:
     """Each address that was seen on a node, with that node. If it has moved between two looks, the later one counts."""
     nodes = sorted(facts.nodes, key=lambda node: node.seen_at)
     return {address: node.name for node in nodes for address in node.layer(ADDRESSES_LAYER).held}
 
 
-def placement(facts: ClusterFacts, name: str, wished: AddressMove) -> tuple[AddressState, AddressMove]:
-    """The state of a node, and what its next step is about."""
+def placement(
+    facts: ClusterFacts, name: str, wished: AddressMove, *, at_once: bool = False
+) -> tuple[AddressState, AddressMove]:
+    """The state of a node, and what its next step is about. `at_once`: the owner does not wait for open files."""
     recorded, holders = facts.node(name).layer(ADDRESSES_LAYER).moved, address_holders(facts)
     if wished.node and recorded != wished:
         return P.UNRECORDED, wished
@@ -110,4 +124,5 @@ def placement(facts: ClusterFacts, name: str, wished: AddressMove) -> tuple[Addr
     owed = tuple(address for address in recorded.addresses if holders.get(address, name) != name)
     if recorded.node == name and owed:
         return P.OWED, AddressMove(holders[owed[0]], owed)
-    return P.OLD_RECORD if recorded.node else P.AS_WISHED, NO_MOVE
+    ends_wait = at_once and facts.node(name).layer(ADDRESSES_LAYER).failback_waits
+    return P.OLD_RECORD if recorded.node or ends_wait else P.AS_WISHED, NO_MOVE

@@ -73,6 +73,7 @@ class LayerFact:
     plain_users: int | None = None  # of the layer `ctdb` before its first start: users of the node's plain Samba
     held: tuple[str, ...] = ()  # of the layer `addresses`: those that the node has, without their prefixes
     moved: AddressMove = NO_MOVE  # of the layer `addresses`: the node's record of a move
+    failback_waits: bool = False  # of the layer `addresses`: it gets none while a client would lose a file by that
     cut_off: tuple[str, ...] = ()  # of the layer `addresses`: nodes that it knows to lack the network of their clients
     without_nfs: str = (
         ""  # of the layer `exports`: the address of the NFS clients, if the node has it, but no NFS server

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from states.machines.addresses import TABLE, AddressState, placement, recorded_move, unreached_node
+from states.machines.addresses import TABLE, AddressState, placement, recorded_move, returning_node, unreached_node
 from states.model.address_move import ADDRESSES_LAYER, NO_MOVE, AddressMove, Unreached
 from states.model.clients_network import advise_move_back
 from states.model.facts import ClusterFacts
@@ -23,7 +23,7 @@ def decide_address_move(run: RunState, emptied: str) -> Decision:
         return wait_for_answers()
     wished = _wished_move(run.facts, emptied, unasked=run.goal.unasked)
     is_any_record_seen = any(run.facts.node(name).reachable for name in _nodes(run))
-    involved = _nodes(run) if emptied or not is_any_record_seen else (recorded_move(run.facts).node,)
+    involved = _nodes(run) if emptied or not is_any_record_seen else (returning_node(run.facts),)
     for name in filter(None, involved):
         if refused := _refuse_unfit_node(run, name, emptied):
             return refused
@@ -84,7 +84,8 @@ def _wished_move(facts: ClusterFacts, emptied: str, *, unasked: bool) -> Address
 def _next_steps(run: RunState, wished: AddressMove) -> list[Step]:
     """Return the steps for the nodes that are in the earliest state of the move. ctdb's leader may be either node, so
     no address moves unless both have the record."""
-    found = {name: placement(run.facts, name, wished) for name in _nodes(run) if run.facts.node(name).reachable}
+    seen, at_once = (name for name in _nodes(run) if run.facts.node(name).reachable), run.goal.empties == ""
+    found = {name: placement(run.facts, name, wished, at_once=at_once) for name in seen}
     first = min((state for state, _ in found.values()), key=list(AddressState).index, default=None)
     row = choose_row(TABLE, first)
     return [

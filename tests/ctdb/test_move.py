@@ -19,9 +19,8 @@ from states.model.layer_names import plain_name
 from states.model.state_enums import Layer
 from states.planning.decide import decide
 from states.planning.expected_effects import facts_after_step
-from states.planning.plan import build_plan
 from states.rules.stack_layers import find_layer_step_violation
-from tests.ctdb.facts_support import TEXT, A, B, seen
+from tests.ctdb.facts_support import TEXT, A, B, planned, seen
 from tests.ctdb.pair_support import Pair, until
 from tests.support import durable_client
 from tests.support.containers import started
@@ -33,12 +32,6 @@ MOVED = AddressMove(ONE, (A,))
 @pytest.fixture
 def config(tmp_path):
     return loaded(tmp_path, TEXT)
-
-
-def planned(config, facts, **wishes):
-    plan = build_plan(goal_of(config, hand_over=False, **wishes), facts, RunLedger())
-    assert plan.refused is None
-    return [(item.step.event, item.node) for item in plan.items], plan.after
 
 
 def test_a_node_is_emptied_after_both_have_the_record_and_gets_back_what_it_had(config):

@@ -1,15 +1,15 @@
 # What ctdb runs at its events, so that only a node whose smbd answers and that clients reach has addresses. It comes before ctdb's 10.interface.
-# Needs: subjects/ctdb/election.sh subjects/ctdb/held_addresses.sh subjects/ctdb/network.sh subjects/samba/answers.sh
+# Needs: subjects/ctdb/election.sh subjects/ctdb/failback.sh subjects/ctdb/held_addresses.sh subjects/ctdb/network.sh subjects/samba/answers.sh
 RELEASED=/run/ctdb/orchestrate.released ANSWERED=/run/ctdb/orchestrate.answered FORGOTTEN=/run/ctdb/orchestrate.forgotten
 TICKLE_SECONDS=60 # twice as long as ctdb lets the move of an address last
 handle_event() { # EVENT, and for releaseip: INTERFACE ADDRESS
 	local network_failed
 	case $1 in
 	init) [ ! -s $CTDB_CONNECTIONS_FILE ] || tickle_later $CTDB_CONNECTIONS_FILE; return 0 ;; # ctdb would not start if this fails
-	setup) set_our_tunables && { [ ! -e $ADDRESSES_MOVED_FILE ] || ctdb setvar NoIPFailback 1; } ;; # see move.sh
-	releaseip) note_connections "$3"; return 0 ;; # ctdb would ban a node on which one of these two fails
+	setup) true >"$MAY_BE_EMPTY"; set_our_tunables && { [ ! -e $ADDRESSES_MOVED_FILE ] || ctdb setvar NoIPFailback 1; } ;; # see move.sh
+	releaseip) true >"$MAY_BE_EMPTY"; note_connections "$3"; return 0 ;; # ctdb would ban a node on which one of these two fails
 	ipreallocated) connections_of_cut_off_partner >>$RELEASED; tickle_all $RELEASED; return 0 ;;
-	monitor) tickle_forgotten; monitor_network; network_failed=$?; monitor_smbd && return "$network_failed" ;;
+	monitor) tickle_forgotten; monitor_network; network_failed=$?; monitor_smbd && [ "$network_failed" = 0 ] && { monitor_failback; return 0; } ;;
 	ended) drop_addresses ;; # from systemd. A ctdb that was killed leaves its addresses behind, and the other node takes them
 	fenced) call_election ;; # from orchestrate-fence, once the other node is off and the lock manager has lost it
 	esac

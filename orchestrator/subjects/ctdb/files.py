@@ -21,6 +21,10 @@ SCRIPTS_HOOK = PLACES["CTDB_HOOK"]
 ONLY_WITH_MOUNT = 'ExecCondition=/bin/grep -q " gfs2 " /proc/mounts'
 """Without the mount, ctdb would take its recovery lock on the node's own disk. ConditionPathIsMountPoint would make
 systemd itself wait for a GFS2 that hangs."""
+LOCKS_IN_MEMORY = """\
+# Each open of a file changes these databases, and they have the sessions' keys. ctdb empties them at its start anyway.
+ExecStartPre=-/bin/sh -c 'mountpoint -q {0} || mount -t tmpfs -o mode=0755 {1} {0}'
+ExecStopPost=-/bin/umount --lazy --quiet {1}""".format("/var/lib/ctdb/volatile", "orchestrate-ctdb")
 INTERFACE_OPTIONS = f"""\
 # {GENERATED_FILE_NOTICE}
 # ctdb_killtcp would hold an address back for five seconds. 08.orchestrate has the new node reset the connections.
@@ -87,7 +91,7 @@ def _tunables(config: Config) -> dict[str, int]:
 def render_event_script(config: Config) -> str:
     """The program with which ctdb asks smbd, and the network of the clients."""
     tunables = shlex.join(f"{name}={value}" for name, value in _tunables(config).items())
-    own = (f"subjects/ctdb/{name}.sh" for name in ("network", "election", "event"))
+    own = (f"subjects/ctdb/{name}.sh" for name in ("network", "election", "failback", "event"))
     functions = read_scripts("node/load.sh", *WATCH_FUNCTIONS, *own)
     ours = f"set_our_tunables() {{ set_tunables {tunables}; }}"
     return join_nonempty_lines("#!/bin/sh", f"# {GENERATED_FILE_NOTICE}", functions, ours, 'handle_event "$@"')
@@ -102,7 +106,7 @@ def ctdb_files(config: Config, node: str) -> Iterator[NodeFile]:
     """The files of one node."""
     if runs_ctdb(config, node):
         ends = f"ExecStopPost=-{EVENT_SCRIPT} ended" if config.samba.addresses else ""
-        drop_in = join_nonempty_lines(f"# {GENERATED_FILE_NOTICE}", "[Service]", ONLY_WITH_MOUNT, ends)
+        drop_in = join_nonempty_lines(f"# {GENERATED_FILE_NOTICE}", "[Service]", ONLY_WITH_MOUNT, LOCKS_IN_MEMORY, ends)
         yield NodeFile(PLACES["CTDB_DROP_IN"], drop_in, ours=True)  # first: Debian's unit starts once it has the nodes
         addresses = "".join(f"{replication_address(config, name)}\n" for name in config.storage_nodes)
         yield NodeFile(CTDB_NODES, addresses)

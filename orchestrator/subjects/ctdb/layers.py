@@ -83,7 +83,7 @@ SUBJECT = Subject(
             parse.addresses_fact,
             start_addresses_argv,
             call("stop_addresses"),
-            scripts=(*START_SCRIPTS, "subjects/ctdb/move.sh"),
+            scripts=(*START_SCRIPTS, "subjects/ctdb/failback.sh", "subjects/ctdb/move.sh"),
             further={RECORD_MOVE: record_move_argv, TAKE_ADDRESSES: take_addresses_argv},
         ),
     },

@@ -37,6 +37,7 @@ look_addresses() {
 	say addresses-held; held_addresses
 	! running ctdb || { say addresses-cut-off; cut_off_nodes; }
 	[ ! -r $ADDRESSES_MOVED_FILE ] || { say addresses-moved; first $ADDRESSES_MOVED_FILE; }
+	[ ! -e $FAILBACK_WAITS_FILE ] || say addresses-wait
 	say addresses-listed; [ ! -r "$PUBLIC_ADDRESSES" ] || [ -e $CTDB_RELOAD_FILE ] || copy "$PUBLIC_ADDRESSES"
 	[ ! -r "$PUBLIC_ADDRESSES" ] || { say addresses-lost-interfaces; lost_interfaces <"$PUBLIC_ADDRESSES"; }
 }

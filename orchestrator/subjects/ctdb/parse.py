@@ -115,7 +115,9 @@ def addresses_fact(name: str, sections: OutputSections, expected: ExpectedStack)
     noted, nodes = (sections.get("addresses-cut-off") or "").split(), expected.config.storage_nodes
     cut_off = tuple(node for node in nodes if ("here" if node == expected.node else "there") in noted)
     state, detail = addresses_state(sections, expected)
-    return LayerFact(name, state, detail, held=held_addresses(sections), moved=recorded_move(sections), cut_off=cut_off)
+    held, moved = held_addresses(sections), recorded_move(sections)
+    waits = state is UP and not held and sections.get("addresses-wait") is not None
+    return LayerFact(name, state, detail, held=held, moved=moved, cut_off=cut_off, failback_waits=waits)
 
 
 def held_addresses(sections: OutputSections) -> tuple[str, ...]:

@@ -39,7 +39,7 @@ from orchestrator.subjects.up_down.clients_get_in import (
 )
 from orchestrator.subjects.up_down.move import move_service
 from orchestrator.subjects.up_down.reach import run_to_goal
-from states.machines.addresses import recorded_move
+from states.machines.addresses import returning_node
 from states.machines.layer_state import node_to_run_service
 from states.model.facts import ClusterFacts, NodeFacts
 from states.model.goal import Refused, Step
@@ -55,7 +55,7 @@ def move_addresses(obj: dict[str, Path | None], config: Config, emptied: str, *,
     with open_invocation(obj, config, quiet=quiet) as typed:
         if config.share:
             before = anyio.run(typed.look)
-            returning = recorded_move(before).node
+            returning = returning_node(before)
             giver = emptied or next((one for one in config.storage_nodes if returning and one != returning), "")
             anyio.run(require_shares_to_open_without, typed, before, giver, f"move addresses from {giver}")
         _, facts, sent = run_to_goal(typed, goal, waits=False)
