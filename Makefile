@@ -167,7 +167,8 @@ ssh-matrix: $(INSTALLED) $(TOOLS) ## every fault of real sshds at every moment, 
 BENCHES := tests.bench.critical_path tests.bench.many_pairs tests.bench.event_latency tests.bench.repair_latency \
 	tests.bench.many_clusters tests.bench.many_status tests.bench.event_storm tests.bench.page tests.bench.memory_over_a_day tests.bench.at_rest tests.bench.watching \
 	tests.bench.recovery tests.bench tests.bench.service tests.bench.two_servers tests.bench.witness tests.bench.file_server tests.bench.shares \
-	tests.bench.sessions tests.bench.versions tests.bench.working_day tests.bench.cache tests.bench.quotas tests.bench.audit tests.bench.commands
+	tests.bench.sessions tests.bench.versions tests.bench.working_day tests.bench.cache tests.bench.quotas tests.bench.audit tests.bench.commands \
+	tests.bench.capacity
 
 bench: $(INSTALLED) $(TOOLS) ## speed, CPU and memory, also beside Pacemaker (an hour); RUNS=10: each fault so often
 	@trap 'exit 130' INT

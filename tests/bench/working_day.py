@@ -31,7 +31,7 @@ from tests.lab.tutorial_support import held_addresses
 from tests.lab.working_day_support import BOTH_SERVE, ONE_SERVES, Cost, Server
 
 SPEC = LabSpec(flavour="full", memory=2000, disk=4800, disks=2, client=True)
-LAYOUT_SECONDS, GOAL_TO_PACEMAKER = 900, 2.0
+LAYOUT_SECONDS, GOAL_TO_PACEMAKER = 1400, 2.0
 LARGE_MIB, SMALL_FILES, SAVES, LISTED_FILES = 96, 40, 10, 12_000
 USERS, USERS_SECONDS = 20, 25
 DEFAULTS, FLUSHING, ENCRYPTED, PAIR = "one Samba", "with sync always", "and encrypted", "the pair"
@@ -260,10 +260,13 @@ def speed_table(layout: str, results: Results) -> str:
 
 
 def count_table(results: Results) -> str:
-    rows = [["flushes / reads of the busier disk", *results[LOADS[0].name]]]
+    """A disk that writes through gets no flushes, but each of its writes takes as long as one."""
+    rows = [["writes / flushes / reads of the busier disk", *results[LOADS[0].name]]]
     for load in ALL_LOADS:
-        row = results[load.name].values()
-        cells = (f"{one.cost.flushes / one.amount:.2f} / {one.cost.reads / one.amount:.2f}" for one in row)
+        counts = (
+            (one.amount, one.cost.writes, one.cost.flushes, one.cost.reads) for one in results[load.name].values()
+        )
+        cells = (" / ".join(f"{count / amount:.2f}" for count in each) for amount, *each in counts)
         rows.append([f"{load.name}, per {load.unit.removesuffix('s')}", *cells])
     return table(*rows)
 

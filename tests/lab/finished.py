@@ -39,11 +39,11 @@ class Kind:
 
 
 @contextmanager
-def copy_of(kind: Kind, folder: Path, disk_kind: str = "") -> Iterator[Cluster]:
+def copy_of(kind: Kind, folder: Path, disk_kind: str = "", memory: int = 0) -> Iterator[Cluster]:
     """A pair of that kind, for this caller alone."""
     saved, began = provide(kind), time.monotonic()
     shutil.copytree(saved / FILES_OF_THE_OWNER, folder, dirs_exist_ok=True)
-    Lab(folder / "lab").restore(saved / "lab", disk_kind)
+    Lab(folder / "lab").restore(saved / "lab", disk_kind, memory)
     with booted(folder / "lab", None) as lab:
         pair = kind.pair(lab, folder)
         kind.start(pair)

@@ -75,6 +75,7 @@ class Cost:
     seconds: float
     flushes: int
     reads: int
+    writes: int
 
 
 def type_and_succeed(pair: Cluster, line: str) -> str:
@@ -166,8 +167,7 @@ def cost_of(pair: Cluster, server: Server, work: Callable[[], object]) -> Cost:
     before, began = counters(), time.monotonic()
     work()
     seconds, readings = time.monotonic() - began, list(zip(before, counters(), strict=True))
-    flushes, reads = (max(last[column] - first[column] for first, last in readings) for column in (15, 0))
-    return Cost(seconds, flushes, reads)
+    return Cost(seconds, *(max(last[column] - first[column] for first, last in readings) for column in (15, 0, 4)))
 
 
 def assert_few_flushes(pair: Cluster, *, per_small_file: float, per_mib: float) -> None:
