@@ -6,7 +6,7 @@ import shlex
 from unittest import mock
 
 from fixtures.lab.system import wait_until
-from orchestrator.subjects.flusher import files, install
+from orchestrator.subjects.flusher import files, install, samba_lines
 from tests.lab.cluster import N1
 from tests.shares.samba_support import Samba
 
@@ -23,10 +23,16 @@ class LabNode:
         return self.lab.run(N1, shlex.join(("sh", "-c", script, "sh", *words)), stdin=stdin, check=check, timeout=1800)
 
 
+def serve_as_on_gfs2(samba: Samba, shares) -> None:
+    """The tests' cluster.toml has no GFS2, so its shares would not report an fsync."""
+    with mock.patch.object(samba_lines, "flushes_after_fsync", return_value=True):
+        samba.serve(**shares)
+
+
 def install_flusher(samba: Samba, shares, **settings) -> None:
     """As `up` does, but with these settings."""
     config = samba.config(shares)
-    changed = files.flusher_settings(config, N1)._replace(**settings)
+    changed = files.flusher_settings(config, N1)._replace(has_gfs2=True, **settings)
     with mock.patch.object(files, "flusher_settings", return_value=changed):
         words = (word for pair in files.flusher_files(config, N1).items() for word in pair)
         call = shlex.join(("install_flusher", files.flusher_unit(config, N1), *words))

@@ -18,7 +18,7 @@ from orchestrator.config.mount_options import mount_options
 from orchestrator.subjects.gfs2.write_cache import SCRIPT as WRITE_CACHE_SCRIPT
 from orchestrator.subjects.shares.section import ShareSection
 from tests.lab.cluster import N1, booted
-from tests.lab.flusher_support import LabNode, install_flusher, wait_until_fast
+from tests.lab.flusher_support import LabNode, install_flusher, serve_as_on_gfs2, wait_until_fast
 from tests.shares.samba_support import Samba
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(7200)]
@@ -121,7 +121,7 @@ def lost_at_power_cut(lab, disk, cases, last_change="true"):
 
     run("mkdir -p /srv/files; systemctl start smbd")
     samba.add_user("anna")
-    samba.serve(**SHARES)
+    serve_as_on_gfs2(samba, SHARES)
     run(*make_file_systems(disk, cases))
     known = [(case[1], f"/srv/files/{place(*case)}") for case in cases if case[0] in ("safe", *NFS_VERSIONS)]
     on_gfs2 = [path for kind, path in known if kind == "gfs2"]

@@ -15,7 +15,7 @@ from orchestrator.subjects.flusher.files import UNIT
 from orchestrator.subjects.flusher.on_node import settings
 from orchestrator.subjects.shares.section import ShareSection
 from tests.lab.cluster import DISK, booted
-from tests.lab.flusher_support import LabNode, install_flusher, mounted_sync, wait_until_fast
+from tests.lab.flusher_support import LabNode, install_flusher, mounted_sync, serve_as_on_gfs2, wait_until_fast
 from tests.shares.samba_support import Samba
 
 MOUNTS = FIRST, SECOND = "/srv/files/team/first", "/srv/files/team/second"
@@ -72,7 +72,7 @@ def served(tmp_path_factory):
         samba = Samba(LabNode(lab))
         samba.sh("mkdir -p /srv/files; systemctl start smbd")
         samba.add_user("anna")
-        samba.serve(**SHARES)
+        serve_as_on_gfs2(samba, SHARES)
         samba.sh(f"{MAKE}cp {CONF} /root")
         install_flusher(samba, SHARES, gfs2_mounts=list(MOUNTS), dirsync_mounts=[], audits=True)
         yield Node(samba)

@@ -21,6 +21,7 @@ from tests.lab.tutorial_support import held_addresses
 from tests.lab.working_day_support import ADDRESSES, BOTH_SERVE, PASSWORD, USER, smbclient, type_and_succeed
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(2400)]
+PAGE = "supervise#DNS names"
 NAME, THIS_MACHINE, (FIRST, SECOND) = f"nas.{ZONE}", "10.99.0.1", ADDRESSES[BOTH_SERVE]
 
 
@@ -53,7 +54,7 @@ def test_new_clients_reach_the_node_that_is_not_overloaded(pair):
     with Bind.start(pair.folder / "bind", host=THIS_MACHINE) as dns:
         keys = {"backend": "dns", "name": NAME, "zone": ZONE, "server": THIS_MACHINE, "key_name": KEY_NAME}
         lines = "".join(f'{key} = "{value}"\n' for key, value in {**keys, "key_file": dns.key_file}.items())
-        pair.apply(f"\n[supervise.names]\n{lines}port = {dns.port}\n{shown_blocks('dns-names', 'toml')[1]}")
+        pair.apply(f"\n[supervise.names]\n{lines}port = {dns.port}\n{shown_blocks(PAGE, 'toml')[1]}")
 
         def wait_for_name(*addresses):
             began = time.monotonic()
@@ -85,7 +86,7 @@ def test_a_node_that_comes_back_waits_for_a_shared_file(pair):
     type_and_succeed(pair, "orchestrate up")
     assert "orchestrate move --back" in type_and_succeed(pair, "orchestrate status")
     assert held_addresses(pair, N2) == []
-    assert pair.both("findmnt -no FSTYPE /var/lib/ctdb/volatile") == {N1: "tmpfs", N2: "tmpfs"}
+    assert pair.both("findmnt -no FSTYPE /var/lib/ctdb/volatile") == {N1: "tmpfs\n", N2: "tmpfs\n"}
     session.write(handle, b"still open")
     session.log_off()
     until(lambda: held_addresses(pair, N2), "an address has returned", 1)
