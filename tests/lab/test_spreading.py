@@ -6,6 +6,7 @@ import os
 import re
 import time
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 from attrs import evolve
@@ -27,7 +28,7 @@ NAME, THIS_MACHINE, (FIRST, SECOND) = f"nas.{ZONE}", "10.99.0.1", ADDRESSES[BOTH
 
 @contextmanager
 def in_network_of(lab):
-    with open("/proc/thread-self/ns/net") as own, lab.layout.netns_path.open() as its:  # noqa: PTH123 - as the other
+    with Path("/proc/thread-self/ns/net").open() as own, lab.layout.netns_path.open() as its:
         os.setns(its, os.CLONE_NEWNET)
         try:
             yield
